@@ -5,14 +5,14 @@ use std::{
     sync::{Mutex, MutexGuard},
 };
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 
 use crate::proto::ProgressFact;
 
 static RUNNING: Mutex<BTreeMap<String, ProgressFact>> = Mutex::new(BTreeMap::new());
 
 fn running() -> MutexGuard<'static, BTreeMap<String, ProgressFact>> {
-    held(&RUNNING)
+    lock_ignoring_poison(&RUNNING)
 }
 
 pub(crate) fn of(subject: &str) -> Option<ProgressFact> {

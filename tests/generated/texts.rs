@@ -6,7 +6,7 @@
 use std::{collections::BTreeSet, fmt::Write as _};
 
 /// Fields that are compared or parsed, and therefore stay unchanged. Whatever the provider quotes
-/// from them goes through `host::shown`.
+/// from them goes through `host::sanitize`.
 const CONTENTS: [(&str, &str); 10] = [
     ("FileFact", "content"),
     ("LoadedEdit", "content"),

@@ -7,7 +7,7 @@ use property::{Generator, check, check_mutations};
 use crate::{
     backup::{
         BackupName, Manifest,
-        delta::{Entry, Kind, RecoveryTarget, Timeline},
+        delta::{Entry, EntryKind, RecoveryTarget, Timeline},
         etcd_ansible::FileName,
     },
     etcd::member,
@@ -107,7 +107,7 @@ fn delta_names_round_trip() {
         let from = random.between(0..=i64::MAX);
         Entry {
             at_s: instant_s(random),
-            kind: random.pick(&[Kind::Base, Kind::Delta]),
+            kind: random.pick(&[EntryKind::Base, EntryKind::Delta]),
             timeline: Timeline {
                 membership: random.hex(12),
                 epoch: random.pick(&[0, 1, u32::MAX]),

@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 
 use crate::{HostKey, HostKeyError};
 
@@ -91,7 +91,7 @@ impl FirstUse {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        held(&self.0)
+        lock_ignoring_poison(&self.0)
     }
 }
 

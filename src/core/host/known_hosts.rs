@@ -209,7 +209,7 @@ impl KnownKeys {
             Verdict::Known
         } else {
             Verdict::BadCertificate {
-                why: text::shown(&format!("it is for {}", principals.join(", "))),
+                why: text::sanitize(&format!("it is for {}", principals.join(", "))),
             }
         }
     }

@@ -437,7 +437,7 @@ pub(crate) fn parse(line: &str, nonce: &str) -> Option<Line> {
     if shown != nonce || words.next().is_some() {
         return None;
     }
-    let value = text::shown(value);
+    let value = text::sanitize(value);
     match kind {
         "ETCD-NODE-READY" => Some(Line::Ready { version: value }),
         "ETCD-NODE-NEED" => Some(Line::Need { machine: value }),

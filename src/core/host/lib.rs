@@ -65,4 +65,4 @@ pub use proxy_command::expand_tokens;
 pub use reachability::Patience;
 pub use refusal::Refusal;
 pub use secret::{Secret, redact};
-pub use text::{indented, lines, shown};
+pub use text::{indented, lines, sanitize};

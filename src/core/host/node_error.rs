@@ -125,7 +125,7 @@ impl fmt::Display for NodeErrorKind {
             Self::NotReported(why) => f.write_str(why),
             Self::Archive(error) => write!(f, "the archive could not be read: {error}"),
             Self::Status(status) => {
-                write!(f, "{:?}: {}", status.code(), text::shown(status.message()))
+                write!(f, "{:?}: {}", status.code(), text::sanitize(status.message()))
             }
         }
     }

@@ -133,7 +133,7 @@ async fn pump(
 /// The signal's name without SIG.
 pub(crate) fn signal_text(signal: &russh::Sig) -> String {
     match signal {
-        russh::Sig::Custom(name) => text::shown(name),
+        russh::Sig::Custom(name) => text::sanitize(name),
         other => format!("{other:?}"),
     }
 }

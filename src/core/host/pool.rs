@@ -11,7 +11,7 @@ use std::{
 };
 
 use aws_lc_rs::rand;
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use futures::future::{BoxFuture, join_all};
 use tokio::{
     sync::{Mutex as AsyncMutex, watch},
@@ -161,8 +161,10 @@ impl Pool {
         let jumps =
             std::iter::successors(target.profile.bastion.as_ref(), |hop| hop.bastion.as_deref());
         let hops = jumps.map(|hop| (&hop.host, hop.port)).chain([(&target.host, target.port)]);
-        hops.map(|(host, port)| quoted_banner(&held(&self.0.sessions().banner(host, port))))
-            .collect()
+        hops.map(|(host, port)| {
+            quoted_banner(&lock_ignoring_poison(&self.0.sessions().banner(host, port)))
+        })
+        .collect()
     }
 
     /// Whether a host has just failed to connect, or has not connected for `limit`.
@@ -288,7 +290,7 @@ impl Connect for Connections {
     fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
             let slots: Vec<_> = {
-                let mut slots = held(&self.slots);
+                let mut slots = lock_ignoring_poison(&self.slots);
                 slots.drain().map(|(_, slot)| slot).collect()
             };
             let closing = slots.iter().map(|slot| async {
@@ -304,7 +306,7 @@ impl Connect for Connections {
 
 impl Connections {
     fn slot(&self, target: &SshTarget) -> Arc<AsyncMutex<State>> {
-        let mut slots = held(&self.slots);
+        let mut slots = lock_ignoring_poison(&self.slots);
         Arc::clone(slots.entry(target.clone()).or_default())
     }
 

@@ -149,7 +149,7 @@ fn remote_output_is_shown_in_one_bounded_line() {
         let printable = text::printable(&output, &["sudo"]);
         assert!(printable.len() <= 1024 && !printable.contains("sudo"));
         assert!(!printable.contains(char::is_control));
-        assert!(!text::shown(&output).contains(char::is_control));
+        assert!(!text::sanitize(&output).contains(char::is_control));
     });
 }
 

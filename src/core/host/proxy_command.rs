@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use tokio::{
     io::{AsyncReadExt, Join},
     process::{Child, ChildStdin, ChildStdout, Command},
@@ -71,7 +71,7 @@ impl ProxyProcess {
         let reader = tokio::spawn(async move {
             let mut buffer = [0; 1024];
             while let Ok(count @ 1..) = stderr.read(&mut buffer).await {
-                let mut tail = held(&tail);
+                let mut tail = lock_ignoring_poison(&tail);
                 tail.push(&buffer[..count]);
             }
         });
@@ -90,7 +90,7 @@ impl ProxyProcess {
             // A grandchild may keep the pipe open.
             let _ = timeout(EXIT_GRACE, &mut self.reader).await;
         }
-        let errors = held(&self.errors);
+        let errors = lock_ignoring_poison(&self.errors);
         Error::Proxy {
             host: self.host.clone(),
             reason: match (&error, code) {

@@ -2,7 +2,7 @@
 
 use std::{collections::HashMap, sync::Mutex, time::Duration};
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use tokio::time::Instant;
 
 use crate::{Bastion, Error, SshTarget};
@@ -91,7 +91,7 @@ pub(crate) struct Reachability(Mutex<HashMap<Route, Record>>);
 
 impl Reachability {
     fn with<T>(&self, target: &SshTarget, access: impl FnOnce(&mut Record) -> T) -> T {
-        let mut routes = held(&self.0);
+        let mut routes = lock_ignoring_poison(&self.0);
         let record = routes.entry(Route::of(target)).or_default();
         record.pending.take_if(|since| since.elapsed() >= REMEMBERED);
         access(record)

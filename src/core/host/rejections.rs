@@ -9,7 +9,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use tokio::{sync::Mutex as AsyncMutex, time::Instant};
 
 use crate::{
@@ -29,7 +29,7 @@ impl Rejections {
         let (user, profile) = (target.user().to_owned(), &target.profile);
         let key =
             (Route::of(target), user, profile.identities.clone(), profile.sudo_password.clone());
-        Arc::clone(held(&self.0).entry(key).or_default())
+        Arc::clone(lock_ignoring_poison(&self.0).entry(key).or_default())
     }
 
     /// Makes an attempt unless it is known to be rejected. Attempts with a password take turns.

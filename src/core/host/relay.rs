@@ -14,7 +14,7 @@ use std::{
     time::Duration,
 };
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use tokio::{
     sync::{Mutex as AsyncMutex, OwnedMutexGuard},
     time::timeout,
@@ -47,13 +47,13 @@ pub(crate) struct Relay {
 
 impl Relay {
     pub(crate) fn add(&self, target: &SshTarget, address: IpAddr) {
-        let mut addresses = held(&self.addresses);
+        let mut addresses = lock_ignoring_poison(&self.addresses);
         addresses.insert((target.host.clone(), target.port), address);
     }
 
     /// The state of one connection attempt.
     pub(crate) fn participant(&self, target: &SshTarget) -> Participant<'_> {
-        let addresses = held(&self.addresses);
+        let addresses = lock_ignoring_poison(&self.addresses);
         Participant {
             relay: self,
             address: addresses.get(&(target.host.clone(), target.port)).copied(),
@@ -62,7 +62,7 @@ impl Relay {
     }
 
     fn slot(&self, architecture: Architecture) -> Slot {
-        let mut slots = held(&self.slots);
+        let mut slots = lock_ignoring_poison(&self.slots);
         Arc::clone(slots.entry(architecture).or_default())
     }
 }

@@ -69,7 +69,7 @@ pub(crate) fn plain(text: &str) -> Option<String> {
 }
 
 /// Sanitizes an excerpt of content from a host, such as a value in a file.
-pub fn shown(text: &str) -> String {
+pub fn sanitize(text: &str) -> String {
     plain(text).unwrap_or_else(|| text.to_owned())
 }
 
@@ -85,7 +85,7 @@ pub fn lines(text: &str) -> Vec<&str> {
 /// Formats a log excerpt from a host with each entry on its own indented line, starting with a line
 /// break.
 pub fn indented(excerpt: &str) -> String {
-    format!("\n  {}", shown(excerpt).replace(LINE_SEPARATOR, "\n  "))
+    format!("\n  {}", sanitize(excerpt).replace(LINE_SEPARATOR, "\n  "))
 }
 
 fn in_one_line(text: &str, line: impl Fn(&str) -> String) -> String {
@@ -129,7 +129,7 @@ mod tests {
 
     #[test]
     fn log_entries_are_indented_on_their_own_lines() {
-        let received = shown("wal: bad crc\nError: forged");
+        let received = sanitize("wal: bad crc\nError: forged");
         assert_eq!(lines(&received), ["wal: bad crc", "Error: forged"]);
         assert_eq!(indented(&received), "\n  wal: bad crc\n  Error: forged");
     }

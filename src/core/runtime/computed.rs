@@ -4,6 +4,6 @@ use planning::config::reports::Reports;
 
 /// Sets `drift` and `status`, sanitized because they may quote files and output from the hosts.
 pub fn report(reports: &mut Reports, drift: &[String], status: &str) {
-    reports.drift = drift.iter().map(|sentence| host::shown(sentence)).collect();
-    reports.status = host::shown(status).into();
+    reports.drift = drift.iter().map(|sentence| host::sanitize(sentence)).collect();
+    reports.status = host::sanitize(status).into();
 }

@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use futures::future::{BoxFuture, join, join_all};
 use tokio::{
     sync::watch,
@@ -344,7 +344,9 @@ async fn remind(step: &(impl Display + Sync), obstacle: &Mutex<Option<String>>) 
     let (began, mut elapsed) = (Instant::now(), REMINDERS.0);
     loop {
         sleep_until(began + elapsed).await;
-        let reason = held(obstacle).as_ref().map(|error| format!(" (last attempt: {error})"));
+        let reason = lock_ignoring_poison(obstacle)
+            .as_ref()
+            .map(|error| format!(" (last attempt: {error})"));
         info!("{step:#}: running for {} s{}", elapsed.as_secs(), reason.unwrap_or_default());
         elapsed += REMINDERS.1;
     }
@@ -395,7 +397,8 @@ async fn run_step<W: Work>(
             return Err(failed(error));
         }
         debug!(step = %step, attempt, error = %error, "retrying the step");
-        *held(obstacle) = formats::error::chain(&error).lines().next().map(str::to_owned);
+        *lock_ignoring_poison(obstacle) =
+            formats::error::chain(&error).lines().next().map(str::to_owned);
         last = Some(error);
         attempt += 1;
         back_off(&mut pause, limits).await;

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use formats::{mutex::held, name::NodeKey};
+use formats::{mutex::lock_ignoring_poison, name::NodeKey};
 use futures::{FutureExt as _, StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
 use host::{
     Client, Node, NodeError, Patience, SshTarget,
@@ -190,7 +190,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
             tracing::debug!(node = %key, host = self.targets[key].host, call = name, "calling");
             let answer = send(node, limit(name)).await;
             if answer.is_ok() {
-                held(&self.failing).remove(key);
+                lock_ignoring_poison(&self.failing).remove(key);
             }
             answer.map_err(|source| HostError::Call { key: key.clone(), source: Box::new(source) })
         })
@@ -235,7 +235,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
             && self.targets[key].profile.is_read_only
             && !(error.is_unreachable() || error.is_wrong_key() || error.is_broken())
         {
-            held(&self.unreported).insert(key.clone(), error.line());
+            lock_ignoring_poison(&self.unreported).insert(key.clone(), error.line());
         }
         answer
     }
@@ -243,7 +243,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
     /// The hosts that answer, but have not given the read-only login every observation so far, each
     /// with the cause.
     pub fn unreported(&self) -> BTreeMap<NodeKey, String> {
-        held(&self.unreported).clone()
+        lock_ignoring_poison(&self.unreported).clone()
     }
 
     /// Reads a cluster's users and roles on one host.
@@ -278,7 +278,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
                 _ => return Retry::Permanent,
             },
         };
-        let mut failing = held(&self.failing);
+        let mut failing = lock_ignoring_poison(&self.failing);
         let since = failing.entry(key.clone()).or_insert_with(Instant::now);
         if since.elapsed() < patience { kind } else { Retry::Permanent }
     }

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use host::{Node, proto::ObserveRequest};
 use indicatif::{BinaryBytes, MultiProgress, ProgressBar, ProgressFinish, ProgressStyle};
 use tokio::{
@@ -69,7 +69,7 @@ impl Progress {
         let bar = bars.map(|bars| {
             let bar = bars.add(ProgressBar::no_length());
             let bar = bar.with_style(style("{msg} {elapsed}"));
-            let bar = bar.with_message(host::shown(&what));
+            let bar = bar.with_message(host::sanitize(&what));
             bar.enable_steady_tick(Duration::from_millis(200));
             bar.with_finish(ProgressFinish::AndClear)
         });
@@ -102,7 +102,7 @@ impl Progress {
             }
             bar.set_position(done);
         }
-        let mut logged = held(&self.logged);
+        let mut logged = lock_ignoring_poison(&self.logged);
         let tenths = total.map_or(0, |total| done.saturating_mul(10) / total);
         if tenths > logged.tenths {
             logged.tenths = tenths;

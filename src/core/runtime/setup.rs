@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use model::{Diagnostic, Diagnostics, Path, State};
 use tf_plugin::provider::{Current, Outcome};
 
@@ -25,7 +25,7 @@ impl<C> Default for Shared<C> {
 
 impl<C> Shared<C> {
     pub fn get(&self) -> Setup<C> {
-        match &*held(&self.0) {
+        match &*lock_ignoring_poison(&self.0) {
             Setup::Missing => Setup::Missing,
             Setup::Unknown => Setup::Unknown,
             Setup::Ready(context) => Setup::Ready(Arc::clone(context)),
@@ -34,7 +34,8 @@ impl<C> Shared<C> {
 
     /// `None` if the configuration is not wholly known.
     pub fn configure(&self, context: Option<C>) {
-        *held(&self.0) = context.map_or(Setup::Unknown, |context| Setup::Ready(Arc::new(context)));
+        *lock_ignoring_poison(&self.0) =
+            context.map_or(Setup::Unknown, |context| Setup::Ready(Arc::new(context)));
     }
 }
 

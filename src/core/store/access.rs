@@ -8,7 +8,7 @@ use formats::backup::{
 };
 use tokio::{sync::mpsc, task::spawn_blocking};
 
-use crate::{Bucket, Error, Kind, Opened, backup::recipients, seal};
+use crate::{Bucket, Error, ErrorKind, Opened, backup::recipients, seal};
 
 const MAX_RULES_BYTES: u64 = 64 << 20;
 
@@ -42,7 +42,7 @@ impl Bucket {
 /// Decrypts the rules of a record.
 pub async fn open_rules(record: &Record, identity: String) -> Result<Rules, Error> {
     let damaged =
-        || Error::new(Kind::Damaged, "reading the saved users and roles", "they are corrupt");
+        || Error::new(ErrorKind::Damaged, "reading the saved users and roles", "they are corrupt");
     let (sender, pieces) = mpsc::channel(1);
     let _ = sender.try_send(Ok(hex::decode(&record.rules).map_err(|_| damaged())?));
     drop(sender);

@@ -10,7 +10,7 @@ use crate::{
     checked::{Checked, Content},
     compression::Compressor,
     directory::{Directory, File},
-    error::{Error, Kind},
+    error::{Error, ErrorKind},
     kms::Kms,
     sealed::{Sealer, new_identity},
 };
@@ -106,8 +106,9 @@ pub async fn back_up(
     let content = sealing.await;
     // A failed write also ends the encryption, so report it first.
     let content = taken.and_then(|()| {
-        content
-            .unwrap_or_else(|error| Err(Error::new(Kind::Other, "encrypting", error.to_string())))
+        content.unwrap_or_else(|error| {
+            Err(Error::new(ErrorKind::Other, "encrypting", error.to_string()))
+        })
     });
     let (content, compressed_size) = match content {
         Ok(content) => content,
@@ -159,7 +160,7 @@ pub(crate) async fn recipients(
         }
         Encryption::Passphrase(None) => {
             let why = "the key for the passphrase is missing. Increase secrets_version and apply";
-            return Err(Error::new(Kind::Other, "encrypting", why));
+            return Err(Error::new(ErrorKind::Other, "encrypting", why));
         }
         Encryption::Kms(settings) => settings,
     };
@@ -183,15 +184,17 @@ fn seal(
     compression: Compression,
     sealer: Sealer,
 ) -> Result<(Content, Option<u64>), Error> {
-    let failed = |error: std::io::Error| Error::new(Kind::Other, "encrypting", error.to_string());
+    let failed =
+        |error: std::io::Error| Error::new(ErrorKind::Other, "encrypting", error.to_string());
     let mut content = Checked::default();
     let mut compressor = Compressor::new(compression, sealer).map_err(failed)?;
     while let Some(chunk) = snapshot.blocking_recv() {
         content.take(&chunk);
         compressor.write_all(&chunk).map_err(failed)?;
     }
-    let content =
-        content.finish().map_err(|why| Error::new(Kind::Damaged, "reading the snapshot", why))?;
+    let content = content
+        .finish()
+        .map_err(|why| Error::new(ErrorKind::Damaged, "reading the snapshot", why))?;
     let (sealer, compressed_size) = compressor.finish().map_err(failed)?;
     sealer.finish().map_err(failed)?;
     Ok((content, compressed_size))

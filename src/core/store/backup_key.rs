@@ -11,7 +11,7 @@ use formats::backup::{BackupKey, ObservedKey};
 use tokio::time::{Instant, sleep};
 
 use crate::{
-    error::{Error, Kind},
+    error::{Error, ErrorKind},
     kms::Kms,
 };
 
@@ -79,7 +79,7 @@ impl Kms {
         let doing = format!("creating the KMS key {}", key.alias);
         if self.alias_target(key).await?.is_some() {
             let why = format!("the key {} already exists", alias(key));
-            return Err(Error::new(Kind::Exists, doing, why));
+            return Err(Error::new(ErrorKind::Exists, doing, why));
         }
         let description = "Encrypts etcd backups. Managed by terraform-provider-etcd.";
         let call = self.0.create_key().description(description);
@@ -88,7 +88,7 @@ impl Kms {
         let created = created.map_err(|error| Error::of(&doing, &error))?;
         let created = created.key_metadata.and_then(|facts| facts.arn);
         let arn =
-            created.ok_or_else(|| Error::new(Kind::Other, &doing, "the response is empty"))?;
+            created.ok_or_else(|| Error::new(ErrorKind::Other, &doing, "the response is empty"))?;
         // If two runs create the key concurrently, the second fails to create the alias.
         let finished = match self.create_alias(key, &arn).await {
             Ok(()) => self.configure_key(key, &arn).await,
@@ -119,7 +119,7 @@ impl Kms {
         let answer = Box::pin(self.0.describe_key().key_id(id).send()).await;
         match answer.map_err(|error| Error::of(&doing, &error)) {
             Ok(answer) if answer.key_metadata.is_some() => Ok(answer.key_metadata),
-            Ok(_) => Err(Error::new(Kind::Other, doing, "the response is empty")),
+            Ok(_) => Err(Error::new(ErrorKind::Other, doing, "the response is empty")),
             Err(error) if error.has_code(&["NotFoundException"]) => Ok(None),
             Err(error) => Err(error),
         }
@@ -187,7 +187,7 @@ impl Kms {
     ) -> Result<(), Error> {
         let doing = format!("updating the KMS key {}", key.alias);
         let Some(facts) = self.describe(arn).await? else {
-            return Err(Error::new(Kind::Missing, doing, "it does not exist"));
+            return Err(Error::new(ErrorKind::Missing, doing, "it does not exist"));
         };
         if facts.key_state == Some(KeyState::PendingDeletion) {
             let call = self.0.cancel_key_deletion().key_id(id(arn));

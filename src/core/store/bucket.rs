@@ -28,7 +28,7 @@ use tokio::sync::mpsc;
 
 use crate::{
     download::Link,
-    error::{Error, Kind},
+    error::{Error, ErrorKind},
     http,
 };
 pub use delete::Deleted;
@@ -143,13 +143,13 @@ impl Bucket {
             "it has more {entries} than the limit of {limit}. Delete old backups, or use another \
              prefix"
         );
-        Error::new(Kind::Other, self.doing("listing", folder), why)
+        Error::new(ErrorKind::Other, self.doing("listing", folder), why)
     }
 
     /// Reads an object. Fails if it is larger than `max_bytes`.
     pub async fn read(&self, path: &str, max_bytes: u64) -> Result<Vec<u8>, Error> {
         let (mut body, size) = self.stream(path).await?;
-        let broken = |why: String| Error::new(Kind::Damaged, self.doing("reading", path), why);
+        let broken = |why: String| Error::new(ErrorKind::Damaged, self.doing("reading", path), why);
         if size > max_bytes {
             return Err(broken(format!(
                 "its size of {size} bytes exceeds the limit of {max_bytes} bytes"
@@ -170,7 +170,8 @@ impl Bucket {
     /// total size too.
     pub async fn head(&self, path: &str, min_bytes: usize) -> Result<(Vec<u8>, u64), Error> {
         let (mut body, size) = self.stream(path).await?;
-        let broken = |why: String| Error::new(Kind::Unreachable, self.doing("reading", path), why);
+        let broken =
+            |why: String| Error::new(ErrorKind::Unreachable, self.doing("reading", path), why);
         let mut head = Vec::new();
         while head.len() < min_bytes
             && let Some(chunk) = body.next().await

@@ -10,7 +10,7 @@ use formats::{
     name::Name,
 };
 
-use crate::{Bucket, Error, Kind};
+use crate::{Bucket, Error, ErrorKind};
 
 /// Largest manifest, in bytes.
 pub const MAX_MANIFEST_BYTES: u64 = 1 << 20;
@@ -101,7 +101,9 @@ impl Bucket {
                     .read(&format!("{folder}{}", name.manifest()), MAX_MANIFEST_BYTES)
                     .await
                 {
-                    Err(error) if matches!(error.kind, Kind::Unreachable | Kind::Busy) => {
+                    Err(error)
+                        if matches!(error.kind, ErrorKind::Unreachable | ErrorKind::Busy) =>
+                    {
                         return Err(error);
                     }
                     // It is reported if that backup is chosen.
@@ -116,7 +118,7 @@ impl Bucket {
 /// A policy that was written for snapshots may cover only their folder.
 fn unless_denied<T>(deltas: Result<T, Error>) -> Result<Option<T>, Error> {
     match deltas {
-        Err(error) if error.kind == Kind::Denied => Ok(None),
+        Err(error) if error.kind == ErrorKind::Denied => Ok(None),
         listed => listed.map(Some),
     }
 }
@@ -127,7 +129,7 @@ mod tests {
     use formats::backup::{
         BackupName,
         delta::{
-            Entry, Kind,
+            Entry, EntryKind,
             RecoveryTarget::{Latest, Revision, Time},
             Timeline,
         },
@@ -156,13 +158,13 @@ mod tests {
                 let entry = Entry { at_s: at_s(minute), kind, timeline, from, to: minute };
                 cloud.put(&format!("k8s.deltas/a-k8s/{}", entry.path()), Vec::new());
             };
-            put(Kind::Delta, minute - 1);
+            put(EntryKind::Delta, minute - 1);
             if minute % SNAPSHOT_INTERVAL_MINUTES == 0 {
                 for path in [snapshot(minute).snapshot(), snapshot(minute).manifest()] {
                     cloud.put(&format!("k8s/{path}"), Vec::new());
                 }
                 if minute < unlinked {
-                    put(Kind::Base, minute);
+                    put(EntryKind::Base, minute);
                 }
             }
         }

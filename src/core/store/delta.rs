@@ -9,7 +9,7 @@ use crate::{
     backup::recipients,
     bucket::{Bucket, Created, part_size},
     compression::Compressor,
-    error::{Error, Kind},
+    error::{Error, ErrorKind},
     sealed::Sealer,
 };
 
@@ -51,7 +51,7 @@ impl NewDelta<'_> {
                     return Err(error);
                 }
             }
-            let failed = |why: String| Error::new(Kind::Other, "encrypting", why);
+            let failed = |why: String| Error::new(ErrorKind::Other, "encrypting", why);
             let done = sealing.await.map_err(|error| failed(error.to_string()))?;
             done.map_err(|error| failed(error.to_string()))
         };
@@ -84,7 +84,7 @@ async fn write_manifest(bucket: &Bucket, path: &str, mut manifest: Manifest) -> 
         Created::New => Ok(()),
         // It may hold the key of another host's delta.
         Created::Exists => {
-            Err(Error::new(Kind::Exists, bucket.doing("writing", path), "it already exists"))
+            Err(Error::new(ErrorKind::Exists, bucket.doing("writing", path), "it already exists"))
         }
     }
 }

@@ -10,7 +10,7 @@ use std::{
 
 use formats::backup::{Listed, UNFINISHED};
 
-use crate::error::{Error, Kind};
+use crate::error::{Error, ErrorKind};
 
 /// A directory of backups. All of its operations block.
 #[derive(Clone, Debug)]
@@ -18,11 +18,11 @@ pub struct Directory(PathBuf);
 
 fn failed(doing: &str, path: &Path, error: &io::Error) -> Error {
     let kind = match error.kind() {
-        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Kind::Full,
-        io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => Kind::Denied,
-        io::ErrorKind::NotFound => Kind::Missing,
-        io::ErrorKind::AlreadyExists => Kind::Exists,
-        _ => Kind::Other,
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => ErrorKind::Full,
+        io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => ErrorKind::Denied,
+        io::ErrorKind::NotFound => ErrorKind::Missing,
+        io::ErrorKind::AlreadyExists => ErrorKind::Exists,
+        _ => ErrorKind::Other,
     };
     Error::new(kind, format!("{doing} {}", path.display()), error.to_string())
 }

@@ -4,12 +4,12 @@
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 
 use crate::{
-    error::{Error, Kind},
+    error::{Error, ErrorKind},
     kms::Kms,
 };
 
 fn damaged(why: &str) -> Error {
-    Error::new(Kind::Damaged, "decrypting the backup", why)
+    Error::new(ErrorKind::Damaged, "decrypting the backup", why)
 }
 
 /// Decrypts a whole file in memory, because its single message is authenticated only at the end.

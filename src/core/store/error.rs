@@ -7,7 +7,7 @@ use formats::error::chain;
 
 /// The class of a failure, which determines the hint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum ErrorKind {
     /// The credentials are invalid or lack the permission.
     Denied,
     /// The credentials have expired.
@@ -47,7 +47,7 @@ pub enum Kind {
 #[error("{doing} failed: {why}")]
 pub struct Error {
     /// The class of the failure.
-    pub kind: Kind,
+    pub kind: ErrorKind,
     doing: String,
     why: String,
     /// The HTTP status of the response, or 0.
@@ -58,7 +58,7 @@ pub struct Error {
 
 impl Error {
     /// `doing` names the operation, as in `writing s3://bucket/path`.
-    pub fn new(kind: Kind, doing: impl Into<String>, why: impl Into<String>) -> Self {
+    pub fn new(kind: ErrorKind, doing: impl Into<String>, why: impl Into<String>) -> Self {
         Self { kind, doing: doing.into(), why: why.into(), status: 0, code: Box::default() }
     }
 
@@ -74,9 +74,9 @@ impl Error {
             _ => (0, None),
         };
         let kind = match error {
-            SdkError::DispatchFailure(_) if names_credentials(error) => Kind::NoCredentials,
-            SdkError::TimeoutError(_) | SdkError::DispatchFailure(_) => Kind::Unreachable,
-            _ if names_credentials(error) && code.is_none() => Kind::NoCredentials,
+            SdkError::DispatchFailure(_) if names_credentials(error) => ErrorKind::NoCredentials,
+            SdkError::TimeoutError(_) | SdkError::DispatchFailure(_) => ErrorKind::Unreachable,
+            _ if names_credentials(error) && code.is_none() => ErrorKind::NoCredentials,
             _ => kind(code.unwrap_or_default(), status),
         };
         let why = match (error, code) {
@@ -95,8 +95,8 @@ impl Error {
     /// Whether the service does not understand the request, so that a simpler one may succeed.
     /// Stores answer an unknown header with 501, or with 400 and a code of their own.
     pub(crate) fn is_rejection(&self) -> bool {
-        self.kind == Kind::Unsupported
-            || (self.kind == Kind::Other && matches!(self.status, 400 | 405))
+        self.kind == ErrorKind::Unsupported
+            || (self.kind == ErrorKind::Other && matches!(self.status, 400 | 405))
     }
 
     /// Whether the service responded with one of these error codes.
@@ -119,48 +119,52 @@ impl Error {
     /// What the user can do next, as a sentence; empty if there is no specific advice.
     pub fn hint(&self) -> &'static str {
         match self.kind {
-            Kind::Denied
+            ErrorKind::Denied
                 if self.has_code(&["AccessDenied"]) && self.doing.starts_with("writing s3:") =>
             {
                 "Check the credentials, their IAM policy, and the bucket's policy. If the bucket \
                  requires an encryption header, set s3.server_side_encryption. With SSE-KMS, \
                  uploads need kms:GenerateDataKey and kms:Decrypt on the bucket's key."
             }
-            Kind::Denied => {
+            ErrorKind::Denied => {
                 "Check the credentials, their IAM policy, and the policy of the bucket or key."
             }
-            Kind::Expired => "Provide new credentials.",
-            Kind::NoCredentials => {
+            ErrorKind::Expired => "Provide new credentials.",
+            ErrorKind::NoCredentials => {
                 "Configure credentials, or attach an instance role to the machine. systemd \
                  services do not see the credentials in a user's shell."
             }
-            Kind::Clock => {
+            ErrorKind::Clock => {
                 "Synchronize the clock of this machine, for example with chrony or \
                  systemd-timesyncd."
             }
-            Kind::Missing => {
+            ErrorKind::Missing => {
                 "Check the name, and that the credentials belong to the account that owns it."
             }
-            Kind::Region => "Set the region to that of the bucket.",
-            Kind::Locked => "The object can be deleted after its lock expires.",
-            Kind::Archived => {
+            ErrorKind::Region => "Set the region to that of the bucket.",
+            ErrorKind::Locked => "The object can be deleted after its lock expires.",
+            ErrorKind::Archived => {
                 "The object is archived. Make it readable with `aws s3api restore-object`, which \
                  can take hours, or choose a newer backup."
             }
-            Kind::Unreachable => {
+            ErrorKind::Unreachable => {
                 "Check the address, DNS and the firewall between this machine and the service. If \
                  the service uses a private CA, set ca_certificate. Behind a proxy, set \
                  HTTPS_PROXY on the controller, or the proxy block of a schedule."
             }
-            Kind::Full => "Free some space, or raise the quota.",
-            Kind::WrongKey => "Use the private key of one of the backup's recipients.",
-            Kind::Exists | Kind::Busy | Kind::Damaged | Kind::Unsupported | Kind::Other => "",
+            ErrorKind::Full => "Free some space, or raise the quota.",
+            ErrorKind::WrongKey => "Use the private key of one of the backup's recipients.",
+            ErrorKind::Exists
+            | ErrorKind::Busy
+            | ErrorKind::Damaged
+            | ErrorKind::Unsupported
+            | ErrorKind::Other => "",
         }
     }
 
     /// Whether a retry may succeed.
     pub fn is_transient(&self) -> bool {
-        matches!(self.kind, Kind::Unreachable | Kind::Busy | Kind::Damaged)
+        matches!(self.kind, ErrorKind::Unreachable | ErrorKind::Busy | ErrorKind::Damaged)
     }
 }
 
@@ -181,45 +185,45 @@ fn names_credentials(error: &dyn StdError) -> bool {
 }
 
 /// Classifies the error codes of S3 and KMS (see "Error responses" in their API references).
-pub(crate) fn kind(code: &str, status: u16) -> Kind {
+pub(crate) fn kind(code: &str, status: u16) -> ErrorKind {
     match code {
-        "RequestTimeTooSkewed" | "RequestExpired" => Kind::Clock,
-        "ExpiredToken" | "ExpiredTokenException" | "TokenRefreshRequired" => Kind::Expired,
+        "RequestTimeTooSkewed" | "RequestExpired" => ErrorKind::Clock,
+        "ExpiredToken" | "ExpiredTokenException" | "TokenRefreshRequired" => ErrorKind::Expired,
         "AccessDenied"
         | "AccessDeniedException"
         | "InvalidAccessKeyId"
         | "SignatureDoesNotMatch"
         | "UnrecognizedClientException"
         | "InvalidSignatureException"
-        | "InvalidClientTokenId" => Kind::Denied,
+        | "InvalidClientTokenId" => ErrorKind::Denied,
         "NoSuchBucket" | "NoSuchKey" | "NotFound" | "NotFoundException" | "NoSuchUpload" => {
-            Kind::Missing
+            ErrorKind::Missing
         }
-        "PreconditionFailed" => Kind::Exists,
+        "PreconditionFailed" => ErrorKind::Exists,
         "PermanentRedirect"
         | "AuthorizationHeaderMalformed"
-        | "IllegalLocationConstraintException" => Kind::Region,
-        "ObjectLocked" | "InvalidRetentionPeriod" => Kind::Locked,
-        "InvalidObjectState" => Kind::Archived,
+        | "IllegalLocationConstraintException" => ErrorKind::Region,
+        "ObjectLocked" | "InvalidRetentionPeriod" => ErrorKind::Locked,
+        "InvalidObjectState" => ErrorKind::Archived,
         "BadDigest" | "XAmzContentSHA256Mismatch" | "InvalidDigest" | "IncompleteBody" => {
-            Kind::Damaged
+            ErrorKind::Damaged
         }
-        "EntityTooLarge" | "QuotaExceeded" | "XMinioStorageFull" => Kind::Full,
+        "EntityTooLarge" | "QuotaExceeded" | "XMinioStorageFull" => ErrorKind::Full,
         "SlowDown"
         | "ServiceUnavailable"
         | "InternalError"
         | "RequestTimeout"
-        | "ThrottlingException" => Kind::Busy,
-        "NotImplemented" => Kind::Unsupported,
+        | "ThrottlingException" => ErrorKind::Busy,
+        "NotImplemented" => ErrorKind::Unsupported,
         _ => match status {
-            501 => Kind::Unsupported,
-            401 | 403 => Kind::Denied,
-            301 | 307 => Kind::Region,
-            404 => Kind::Missing,
-            412 => Kind::Exists,
-            507 => Kind::Full,
-            409 | 429 | 500.. => Kind::Busy,
-            _ => Kind::Other,
+            501 => ErrorKind::Unsupported,
+            401 | 403 => ErrorKind::Denied,
+            301 | 307 => ErrorKind::Region,
+            404 => ErrorKind::Missing,
+            412 => ErrorKind::Exists,
+            507 => ErrorKind::Full,
+            409 | 429 | 500.. => ErrorKind::Busy,
+            _ => ErrorKind::Other,
         },
     }
 }

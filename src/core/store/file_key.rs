@@ -6,7 +6,7 @@ use age::{DecryptError, Decryptor, Identity, secrecy::ExposeSecret};
 use age_core::format::{self, FILE_KEY_BYTES, Stanza};
 
 use crate::{
-    error::{Error, Kind},
+    error::{Error, ErrorKind},
     identity::parse_identities,
 };
 
@@ -20,15 +20,15 @@ impl FileKey {
     pub fn of(head: &[u8], identities: &str) -> Result<Self, Error> {
         let failed = |kind, why: String| Error::new(kind, "decrypting the backup", why);
         let identities = parse_identities(identities)
-            .map_err(|error| failed(Kind::WrongKey, error.to_string()))?;
+            .map_err(|error| failed(ErrorKind::WrongKey, error.to_string()))?;
         let recorder = Recorder { identities, key: Cell::new(None) };
         let file =
-            Decryptor::new(head).map_err(|error| failed(Kind::Damaged, error.to_string()))?;
+            Decryptor::new(head).map_err(|error| failed(ErrorKind::Damaged, error.to_string()))?;
         // This also verifies the header's MAC with the key.
         let opened = file.decrypt(std::iter::once(&recorder as &dyn Identity));
-        opened.map_err(|error| failed(Kind::WrongKey, error.to_string()))?;
+        opened.map_err(|error| failed(ErrorKind::WrongKey, error.to_string()))?;
         let key = recorder.key.get().map(Self);
-        key.ok_or_else(|| failed(Kind::WrongKey, "it has no file key".to_owned()))
+        key.ok_or_else(|| failed(ErrorKind::WrongKey, "it has no file key".to_owned()))
     }
 
     /// Returns `None` for the wrong number of bytes.

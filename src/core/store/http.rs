@@ -19,7 +19,7 @@ use formats::{backup::Proxy, pki::pem};
 use rustls::pki_types::CertificateDer;
 
 use crate::{
-    error::{Error, Kind},
+    error::{Error, ErrorKind},
     in_process, proxy,
     resolver::Resolver,
 };
@@ -30,7 +30,7 @@ const BUNDLE_VARIABLE: &str = "AWS_CA_BUNDLE";
 static PUBLIC_ROOTS: LazyLock<String> = LazyLock::new(|| to_pem(&trust::public_roots()));
 
 fn failed(why: String) -> Error {
-    Error::new(Kind::Other, "creating an HTTP client", why)
+    Error::new(ErrorKind::Other, "creating an HTTP client", why)
 }
 
 /// A client that trusts `ca_pem`, the file of `AWS_CA_BUNDLE`, and the system's roots, or Mozilla's

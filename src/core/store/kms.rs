@@ -13,7 +13,7 @@ use tokio::sync::Mutex;
 
 use crate::{
     bucket::settings,
-    error::{Error, Kind},
+    error::{Error, ErrorKind},
     http,
 };
 
@@ -82,7 +82,7 @@ impl Kms {
         let answer = call.send().await.map_err(|error| Error::of(doing(), &error))?;
         let secret = answer.ciphertext_blob().map(|blob| BASE64_STANDARD.encode(blob));
         let secret =
-            secret.ok_or_else(|| Error::new(Kind::Other, doing(), "the response is empty"))?;
+            secret.ok_or_else(|| Error::new(ErrorKind::Other, doing(), "the response is empty"))?;
         Ok(KmsCiphertext { key_id: answer.key_id().unwrap_or(key_id).to_owned(), secret })
     }
 
@@ -94,7 +94,7 @@ impl Kms {
     ) -> Result<String, Error> {
         let broken = |why: &str| {
             let doing = format!("decrypting with KMS key {}", guarded.key_id);
-            Error::new(Kind::Damaged, doing, why)
+            Error::new(ErrorKind::Damaged, doing, why)
         };
         let secret = BASE64_STANDARD
             .decode(&guarded.secret)

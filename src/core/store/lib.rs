@@ -36,7 +36,7 @@ pub use delta::NewDelta;
 pub use directory::{Directory, File};
 pub use download::{Download, Link};
 pub use envelope::{check_envelope, open_envelope};
-pub use error::{Error, Kind};
+pub use error::{Error, ErrorKind};
 pub use file_key::FileKey;
 pub use formats::{backup::Credentials, error::chain};
 pub use identity::InvalidIdentity;

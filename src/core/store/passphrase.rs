@@ -7,11 +7,11 @@ use std::{collections::BTreeMap, sync::Mutex};
 use age::{DecryptError, scrypt};
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use formats::{backup::ProtectedKey, mutex::held};
+use formats::{backup::ProtectedKey, mutex::lock_ignoring_poison};
 use tokio::task::spawn_blocking;
 
 use crate::{
-    error::{Error, Kind},
+    error::{Error, ErrorKind},
     sealed::new_identity,
 };
 
@@ -54,7 +54,7 @@ pub fn check_passphrase(passphrase: &str) -> Result<(), InvalidPassphrase> {
 
 /// Generates a key pair and encrypts its identity with the passphrase.
 pub async fn protect_key(passphrase: String) -> Result<ProtectedKey, Error> {
-    let failed = |why: String| Error::new(Kind::Other, "encrypting the backup key", why);
+    let failed = |why: String| Error::new(ErrorKind::Other, "encrypting the backup key", why);
     check_passphrase(&passphrase).map_err(|error| failed(error.to_string()))?;
     let protected = spawn_blocking(move || protect(passphrase, WORK_FACTOR)).await;
     let protected = protected.map_err(|error| failed(error.to_string()))?;
@@ -62,7 +62,7 @@ pub async fn protect_key(passphrase: String) -> Result<ProtectedKey, Error> {
 }
 
 fn protect(passphrase: String, work_factor: u8) -> Result<ProtectedKey, age::EncryptError> {
-    let _exclusive = held(&UNLOCKED);
+    let _exclusive = lock_ignoring_poison(&UNLOCKED);
     let (identity, recipient) = new_identity();
     let mut scrypt = scrypt::Recipient::new(passphrase.into());
     scrypt.set_work_factor(work_factor);
@@ -74,11 +74,11 @@ fn protect(passphrase: String, work_factor: u8) -> Result<ProtectedKey, age::Enc
 /// result, so testing a guess against it costs as much as against a manifest.
 pub async fn passphrase_id(passphrase: String, schedule_id: String) -> Result<String, Error> {
     let id = spawn_blocking(move || identify(&passphrase, &schedule_id, WORK_FACTOR)).await;
-    id.map_err(|error| Error::new(Kind::Other, "hashing the passphrase", error.to_string()))
+    id.map_err(|error| Error::new(ErrorKind::Other, "hashing the passphrase", error.to_string()))
 }
 
 fn identify(passphrase: &str, schedule_id: &str, work_factor: u8) -> String {
-    let _exclusive = held(&UNLOCKED);
+    let _exclusive = lock_ignoring_poison(&UNLOCKED);
     let parameters = ::scrypt::Params::new(work_factor, 8, 1).expect("age uses these parameters");
     let (salt, mut id) = (format!("passphrase ID of {schedule_id}"), [0; 16]);
     ::scrypt::scrypt(passphrase.as_bytes(), salt.as_bytes(), &parameters, &mut id)
@@ -89,13 +89,13 @@ fn identify(passphrase: &str, schedule_id: &str, work_factor: u8) -> String {
 /// Decrypts the `identity` of a [`ProtectedKey`]. Returns the content of an identity file.
 pub async fn unlock_key(identity: String, passphrase: String) -> Result<String, Error> {
     let unlocked = spawn_blocking(move || unlock(identity, &passphrase)).await;
-    unlocked.map_err(|error| failed(Kind::Other, error.to_string()))?
+    unlocked.map_err(|error| failed(ErrorKind::Other, error.to_string()))?
 }
 
 fn unlock(identity: String, passphrase: &str) -> Result<String, Error> {
-    let mut unlocked = held(&UNLOCKED);
+    let mut unlocked = lock_ignoring_poison(&UNLOCKED);
     let sealed = STANDARD.decode(&identity);
-    let sealed = sealed.map_err(|error| failed(Kind::Damaged, error.to_string()))?;
+    let sealed = sealed.map_err(|error| failed(ErrorKind::Damaged, error.to_string()))?;
     let key = (identity, hex::encode(digest(&SHA256, passphrase.as_bytes())));
     if let Some(known) = unlocked.get(&key) {
         return Ok(known.clone());
@@ -110,15 +110,17 @@ fn unlock(identity: String, passphrase: &str) -> Result<String, Error> {
     let plain = Some(formats::text::line(given)).filter(|plain| *plain != given);
     let opened =
         open(given).or_else(|error| open(plain.ok_or(error)?)).map_err(|error| match error {
-            DecryptError::DecryptionFailed => failed(Kind::WrongKey, "the passphrase is incorrect"),
-            error => failed(Kind::Damaged, error.to_string()),
+            DecryptError::DecryptionFailed => {
+                failed(ErrorKind::WrongKey, "the passphrase is incorrect")
+            }
+            error => failed(ErrorKind::Damaged, error.to_string()),
         })?;
     let opened = String::from_utf8_lossy(&opened).into_owned();
     unlocked.insert(key, opened.clone());
     Ok(opened)
 }
 
-fn failed(kind: Kind, why: impl Into<String>) -> Error {
+fn failed(kind: ErrorKind, why: impl Into<String>) -> Error {
     Error::new(kind, "decrypting the key in the backup's manifest", why)
 }
 
@@ -138,8 +140,8 @@ mod tests {
         let identity = unlock(&key.identity, PASSPHRASE).expect("the identity");
         assert_eq!(check_identity(&identity, &[key.recipient]), Ok(()));
         assert_eq!(unlock(&key.identity, &format!("{PASSPHRASE}\r\n")).as_ref(), Ok(&identity));
-        assert_eq!(unlock(&key.identity, "another"), Err(Kind::WrongKey));
-        assert_eq!(unlock(&key.identity[..40], PASSPHRASE), Err(Kind::Damaged));
+        assert_eq!(unlock(&key.identity, "another"), Err(ErrorKind::WrongKey));
+        assert_eq!(unlock(&key.identity[..40], PASSPHRASE), Err(ErrorKind::Damaged));
     }
 
     #[test]
@@ -157,7 +159,7 @@ mod tests {
         let factor = sealed.windows(3).position(|bytes| bytes == b" 4\n");
         sealed.insert(factor.expect("the stanza") + 1, b'2');
         let refused = unlock(STANDARD.encode(sealed), PASSPHRASE);
-        assert_eq!(refused.map_err(|error| error.kind), Err(Kind::Damaged));
+        assert_eq!(refused.map_err(|error| error.kind), Err(ErrorKind::Damaged));
     }
 
     #[test]

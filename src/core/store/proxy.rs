@@ -7,7 +7,7 @@ use aws_smithy_http_client::proxy::ProxyConfig;
 use formats::backup::Proxy;
 use reqwest::{NoProxy, Url};
 
-use crate::error::{Error, Kind};
+use crate::error::{Error, ErrorKind};
 
 /// Checks the URL of a proxy. The error never quotes it.
 pub fn check_proxy(proxy: &Proxy) -> Result<(), Error> {
@@ -40,7 +40,7 @@ pub(crate) fn for_aws(proxy: Option<&Proxy>) -> Result<ProxyConfig, Error> {
         Ok(config) if is_plain => Ok(config.no_proxy(&proxy.no_proxy)),
         _ => {
             let why = "its URL does not have the form http://[user:password@]host:port";
-            Err(Error::new(Kind::Other, "configuring the proxy", why))
+            Err(Error::new(ErrorKind::Other, "configuring the proxy", why))
         }
     }
 }

@@ -12,7 +12,7 @@ use aws_lc_rs::{
     pbkdf2::{self, PBKDF2_HMAC_SHA256},
 };
 
-use crate::error::{Error, Kind};
+use crate::error::{Error, ErrorKind};
 
 /// A file starts with this, followed by a salt of 8 bytes.
 const PREFIX: &[u8] = b"Salted__";
@@ -33,7 +33,7 @@ pub struct Salted<R> {
     opened: Cursor<Vec<u8>>,
 }
 
-fn failed(kind: Kind, why: impl Into<String>) -> Error {
+fn failed(kind: ErrorKind, why: impl Into<String>) -> Error {
     Error::new(kind, "decrypting the backup", why)
 }
 
@@ -42,9 +42,10 @@ impl<R: Read> Salted<R> {
     pub fn new(mut sealed: R, passphrase: &str) -> Result<Self, Error> {
         let mut header = [0; PREFIX.len() + 8];
         let read = sealed.read_exact(&mut header);
-        read.map_err(|error| failed(Kind::Damaged, error.to_string()))?;
+        read.map_err(|error| failed(ErrorKind::Damaged, error.to_string()))?;
         let salt = header.strip_prefix(PREFIX);
-        let salt = salt.ok_or_else(|| failed(Kind::Damaged, "`openssl enc` did not write it"))?;
+        let salt =
+            salt.ok_or_else(|| failed(ErrorKind::Damaged, "`openssl enc` did not write it"))?;
         let mut derived = [0; KEY_BYTES + BLOCK_BYTES];
         pbkdf2::derive(PBKDF2_HMAC_SHA256, ITERATIONS, salt, passphrase.as_bytes(), &mut derived);
         let (key, iv) = derived.split_at(KEY_BYTES);
@@ -54,7 +55,7 @@ impl<R: Read> Salted<R> {
         });
         Ok(Self {
             sealed,
-            key: Some(key.map_err(|error| failed(Kind::Other, error.to_string()))?),
+            key: Some(key.map_err(|error| failed(ErrorKind::Other, error.to_string()))?),
             opened: Cursor::default(),
         })
     }
@@ -63,11 +64,14 @@ impl<R: Read> Salted<R> {
     pub fn check(mut self) -> Result<(), Error> {
         let mut start = [0; PAGE_HEADER_BYTES + DATABASE_MAGIC.len()];
         let read = self.read_exact(&mut start);
-        read.map_err(|error| failed(Kind::Damaged, error.to_string()))?;
+        read.map_err(|error| failed(ErrorKind::Damaged, error.to_string()))?;
         if start.ends_with(&DATABASE_MAGIC) {
             return Ok(());
         }
-        Err(failed(Kind::WrongKey, "the passphrase is incorrect, or it is not an etcd snapshot"))
+        Err(failed(
+            ErrorKind::WrongKey,
+            "the passphrase is incorrect, or it is not an etcd snapshot",
+        ))
     }
 
     /// Decrypts the next chunk. Returns false after the last one.
@@ -114,11 +118,11 @@ mod tests {
                           4573fbd5fdacd051d9dc6ec89b0496f679467f9529d9e4bf31e7a4c61419b5993bf8556a3\
                           079455646e4158";
 
-    fn open(sealed: &[u8], passphrase: &str) -> Result<Vec<u8>, Kind> {
+    fn open(sealed: &[u8], passphrase: &str) -> Result<Vec<u8>, ErrorKind> {
         let reader = || Salted::new(sealed, passphrase).map_err(|error| error.kind);
         reader()?.check().map_err(|error| error.kind)?;
         let mut content = Vec::new();
-        reader()?.read_to_end(&mut content).map_err(|_| Kind::Damaged)?;
+        reader()?.read_to_end(&mut content).map_err(|_| ErrorKind::Damaged)?;
         Ok(content)
     }
 
@@ -127,10 +131,10 @@ mod tests {
         let sealed = hex::decode(SEALED).expect("hex");
         let content = open(&sealed, "sésame").expect("the content");
         assert_eq!(content[20..], [7; 30]);
-        assert_eq!(open(&sealed, "sesame"), Err(Kind::WrongKey));
+        assert_eq!(open(&sealed, "sesame"), Err(ErrorKind::WrongKey));
         for size in [0, 15, 17, sealed.len() - 1] {
-            assert_eq!(open(&sealed[..size], "sésame"), Err(Kind::Damaged), "{size}");
+            assert_eq!(open(&sealed[..size], "sésame"), Err(ErrorKind::Damaged), "{size}");
         }
-        assert_eq!(open(&sealed[1..], "sésame"), Err(Kind::Damaged));
+        assert_eq!(open(&sealed[1..], "sésame"), Err(ErrorKind::Damaged));
     }
 }

@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 
 use crate::{
     compression::decompressed,
-    error::{Error, Kind},
+    error::{Error, ErrorKind},
     file_key::FileKey,
     identity::{InvalidIdentity, parse_identities},
 };
@@ -89,8 +89,8 @@ impl Transient {
     pub fn open(&self, sealed: &[u8]) -> Result<Vec<u8>, Error> {
         age::decrypt(&self.0, sealed).map_err(|error| {
             let kind = match error {
-                age::DecryptError::NoMatchingKeys => Kind::WrongKey,
-                _ => Kind::Damaged,
+                age::DecryptError::NoMatchingKeys => ErrorKind::WrongKey,
+                _ => ErrorKind::Damaged,
             };
             Error::new(kind, "decrypting", error.to_string())
         })
@@ -99,7 +99,7 @@ impl Transient {
 
 /// Encrypts a small payload to all recipients.
 pub fn seal(content: &[u8], recipients: &[String]) -> Result<Vec<u8>, Error> {
-    let failed = |why: String| Error::new(Kind::Other, "encrypting", why);
+    let failed = |why: String| Error::new(ErrorKind::Other, "encrypting", why);
     let encryptor = encryptor(recipients).map_err(|error| failed(error.to_string()))?;
     let mut sealed = Vec::new();
     let written = encryptor.wrap_output(&mut sealed).and_then(|mut writer| {
@@ -121,7 +121,7 @@ impl Sealer {
         part_size: usize,
         parts: mpsc::Sender<Vec<u8>>,
     ) -> Result<Self, Error> {
-        let failed = |why: String| Error::new(Kind::Other, "encrypting", why);
+        let failed = |why: String| Error::new(ErrorKind::Other, "encrypting", why);
         let encryptor = encryptor(recipients).map_err(|error| failed(error.to_string()))?;
         let parts = Parts { part_size, part: Vec::new(), to: parts };
         let writer = encryptor.wrap_output(parts).map_err(|error| failed(error.to_string()))?;
@@ -233,9 +233,9 @@ impl Opened {
         identities: &str,
     ) -> Result<Self, Error> {
         let content = decompressed(Self::decrypt(Pieces::new(pieces), identities)?);
-        content
-            .map(Self)
-            .map_err(|error| Error::new(Kind::Damaged, "decrypting the backup", error.to_string()))
+        content.map(Self).map_err(|error| {
+            Error::new(ErrorKind::Damaged, "decrypting the backup", error.to_string())
+        })
     }
 
     /// Starts decrypting the one file that has this key.
@@ -260,15 +260,15 @@ impl Opened {
     fn decrypt<R: Read>(reader: R, identities: &str) -> Result<StreamReader<R>, Error> {
         let failed = |kind, why: String| Error::new(kind, "decrypting the backup", why);
         let identities = parse_identities(identities)
-            .map_err(|error| failed(Kind::WrongKey, error.to_string()))?;
-        let decryptor =
-            Decryptor::new(reader).map_err(|error| failed(Kind::Damaged, error.to_string()))?;
+            .map_err(|error| failed(ErrorKind::WrongKey, error.to_string()))?;
+        let decryptor = Decryptor::new(reader)
+            .map_err(|error| failed(ErrorKind::Damaged, error.to_string()))?;
         let opened = decryptor.decrypt(identities.iter().map(|identity| &**identity));
         opened.map_err(|error| match error {
             age::DecryptError::NoMatchingKeys => {
-                failed(Kind::WrongKey, "it was not encrypted to this identity".to_owned())
+                failed(ErrorKind::WrongKey, "it was not encrypted to this identity".to_owned())
             }
-            error => failed(Kind::Damaged, error.to_string()),
+            error => failed(ErrorKind::Damaged, error.to_string()),
         })
     }
 }

@@ -5,7 +5,7 @@ use formats::backup::{
     talos::{Address, Histories, Selection},
 };
 use futures::future::join_all;
-use store::{Kind, Places, Written};
+use store::{ErrorKind, Places, Written};
 use tokio::sync::mpsc;
 
 use crate::{Api, Error, api::Voter};
@@ -101,7 +101,7 @@ impl Source {
             let writing =
                 store::back_up(places, schedule, encryption, credentials, draft, snapshot);
             match tokio::join!(voter.read(sender, &count), Box::pin(writing)) {
-                (read, Err(error)) if error.kind == Kind::Damaged => {
+                (read, Err(error)) if error.kind == ErrorKind::Damaged => {
                     faults.push(format!(
                         "{address}: {}",
                         read.err().unwrap_or_else(|| error.to_string())

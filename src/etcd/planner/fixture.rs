@@ -8,7 +8,7 @@ use crate::{
     config::{common::Common, node::NodeConfig},
     host::rendered_file::sha256,
     lifecycle::{
-        assessment::{Assessment, Course, Update},
+        assessment::{Assessment, Update, UpdateMode},
         machines::Machines,
         on_hosts::{OnHosts, View},
     },
@@ -94,6 +94,6 @@ impl<D: OnHosts> Update<D> {
     /// The plan of such an update, with these observations.
     pub(crate) fn assess_view(view: View<D>) -> Assessment {
         let update = Self::unchanged(view.desired.clone(), view.known.clone());
-        update.assess(&Course::InPlace(Box::new(view)), false, model::Diagnostics::new())
+        update.assess(&UpdateMode::InPlace(Box::new(view)), false, model::Diagnostics::new())
     }
 }

@@ -24,10 +24,10 @@ pub mod lifecycle;
 pub mod observation;
 pub mod options;
 pub mod pki;
+pub mod problem;
 #[cfg(test)]
 mod properties;
 pub mod release;
-pub mod symptom;
 pub mod units;
 
 pub use formats::{

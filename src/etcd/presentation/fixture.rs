@@ -1,7 +1,8 @@
 //! Status reports for tests.
 
 use planner::etcd_status::{
-    Authority, Backup, Cluster, Expiry, Fleet, Health, Kind, Member, Standby, Symptom, Timestamp,
+    Authority, Backup, Cluster, Expiry, Fleet, Health, Member, Problem, ProblemKind, Standby,
+    Timestamp,
 };
 
 pub(crate) const NOW: Timestamp = Timestamp(1_790_000_000_000);
@@ -62,9 +63,9 @@ pub(crate) fn degraded(name: &str) -> Cluster {
 }
 
 /// A problem of the first kind with this severity.
-pub(crate) fn problem(health: Health, sentence: &str) -> Symptom {
-    let kind = Kind::ALL.iter().find(|kind| kind.definition().health == health);
-    Symptom::new(*kind.expect("a severity"), sentence)
+pub(crate) fn problem(health: Health, sentence: &str) -> Problem {
+    let kind = ProblemKind::ALL.iter().find(|kind| kind.definition().health == health);
+    Problem::new(*kind.expect("a severity"), sentence)
 }
 
 /// Four clusters, one at each level of health, as in the screenshot of the guide.
@@ -72,7 +73,7 @@ pub(crate) fn every_health() -> Fleet {
     let stopped = |cluster: &str, node: u8| {
         format!("node {node} (10.0.1.1{node}): unit etcd-{cluster}-{node}.service is stopped")
     };
-    let warnings = |drift: &[String]| -> Vec<Symptom> {
+    let warnings = |drift: &[String]| -> Vec<Problem> {
         let sentences = drift.iter();
         sentences.map(|sentence| problem(Health::Warning, sentence)).collect()
     };

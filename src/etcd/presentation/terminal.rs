@@ -2,7 +2,7 @@
 
 use planner::{
     etcd_cluster::names::TIMER_HELPER,
-    etcd_status::{Action, Cluster, Diagnosis, Fleet, Symptom, Timestamp},
+    etcd_status::{Action, Cluster, Diagnosis, Fleet, Problem, Timestamp},
     units::{ago, size, until},
 };
 
@@ -14,7 +14,7 @@ use crate::{
 
 /// The first lines of a report with a problem: the worst one, and what to do.
 pub fn headline(fleet: &Fleet) -> String {
-    let text = |worst: Symptom| format!("{}.\n{}", worst.sentence, worst.remedy());
+    let text = |worst: Problem| format!("{}.\n{}", worst.sentence, worst.remedy());
     fleet.headline().map_or_else(String::new, |worst| format!("{}\n\n", text(worst).trim_end()))
 }
 
@@ -133,12 +133,12 @@ fn table(Table { columns, mut rows }: Table, style: Style) -> String {
     grid(&rows, style)
 }
 
-fn problems(problems: &[Symptom], style: Style) -> Option<String> {
+fn problems(problems: &[Problem], style: Style) -> Option<String> {
     let rows: Vec<_> = problems.iter().map(problem_row).collect();
     (!rows.is_empty()).then(|| grid(&rows, style))
 }
 
-fn problem_row(problem: &Symptom) -> Vec<Cell> {
+fn problem_row(problem: &Problem) -> Vec<Cell> {
     vec![Cell::Health(problem.health), problem.sentence.as_str().into()]
 }
 

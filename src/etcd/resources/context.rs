@@ -9,7 +9,7 @@ use std::{
     },
 };
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use host::{HostKey, Secret, SshTarget};
 use model::Diagnostic;
 use planner::{
@@ -89,7 +89,7 @@ impl Names {
         owner: &str,
         hosts: impl IntoIterator<Item = &'a str>,
     ) -> bool {
-        let mut taken = held(&self.0);
+        let mut taken = lock_ignoring_poison(&self.0);
         let requested: BTreeSet<_> =
             hosts.into_iter().map(|host| (when, owner.to_owned(), host.to_owned())).collect();
         if requested.iter().any(|name| taken.contains(name)) {
@@ -101,7 +101,7 @@ impl Names {
 
     /// Whether a creation in this run has reserved a name on any host.
     pub(crate) fn has(&self, when: When, name: &str) -> bool {
-        let taken = held(&self.0);
+        let taken = lock_ignoring_poison(&self.0);
         taken.iter().any(|(at, own, _)| *at == when && own == name)
     }
 }

@@ -38,7 +38,7 @@ async fn create(change: &Change<Config>) -> Result<Outcome<Config>, Diagnostics>
     let (key, service) = (change.planned.key(), service(&change.planned, "").await?);
     let arn = service.create_key(&key).await.map_err(|error| {
         let mut diagnostics = failed("Cannot create the backup key", &error);
-        if error.kind == store::Kind::Exists {
+        if error.kind == store::ErrorKind::Exists {
             diagnostics = Diagnostic::error(
                 format!("KMS key alias/{} already exists", key.alias),
                 "Nothing was changed.",

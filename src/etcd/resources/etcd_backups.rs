@@ -245,14 +245,14 @@ async fn describe(
     let path = format!("{folder}{}", name.manifest());
     let text = bucket.read(&path, store::MAX_MANIFEST_BYTES).await?;
     let manifest: Manifest = serde_json::from_slice(&text).map_err(|error| {
-        store::Error::new(store::Kind::Damaged, format!("reading {path}"), error.to_string())
+        store::Error::new(store::ErrorKind::Damaged, format!("reading {path}"), error.to_string())
     })?;
     Ok(Details {
         path: name.snapshot().into(),
         taken_at: time(name.taken_s),
         database_size: size(manifest.size),
         revision_at_least: manifest.revision_at_least.into(),
-        etcd_version: host::shown(&manifest.etcd_version).into(),
-        sha256: host::shown(&manifest.sha256).into(),
+        etcd_version: host::sanitize(&manifest.etcd_version).into(),
+        sha256: host::sanitize(&manifest.sha256).into(),
     })
 }

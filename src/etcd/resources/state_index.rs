@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use planner::{
     config::common::Common,
     observation::{facts::Fact, observed::Facts},
@@ -35,30 +35,32 @@ impl InState {
     /// Records an object that Core has in its state.
     pub(crate) fn note(&self, owner: String, state: &Common) {
         if let Some(id) = state.id.cloned() {
-            held(&self.objects).insert(id, (owner, state.clone()));
+            lock_ignoring_poison(&self.objects).insert(id, (owner, state.clone()));
         }
     }
 
     /// Records that a refresh has removed an object from the state, so no creation replaces it.
     pub(crate) fn release_name(&self, id: &str) {
-        held(&self.objects).entry(id.to_owned()).and_modify(|(owner, _)| owner.clear());
+        lock_ignoring_poison(&self.objects)
+            .entry(id.to_owned())
+            .and_modify(|(owner, _)| owner.clear());
     }
 
     pub(crate) fn note_move(&self, cluster_id: &str) {
-        held(&self.moved).insert(cluster_id.to_owned());
+        lock_ignoring_poison(&self.moved).insert(cluster_id.to_owned());
     }
 
     /// Whether a cluster may run on other hosts than these. Core refreshes it before the resources
     /// that refer to it, and may have saved its move without theirs.
     pub(crate) fn has_moved(&self, cluster_id: &str, hosts: &BTreeSet<&String>) -> bool {
         let nodes = self.get(cluster_id).unwrap_or_default().nodes.entries;
-        held(&self.moved).contains(cluster_id)
+        lock_ignoring_poison(&self.moved).contains(cluster_id)
             || nodes.values().any(|node| !hosts.contains(&node.host))
     }
 
     /// Whether Core has shown no object so far.
     pub(crate) fn is_empty(&self) -> bool {
-        held(&self.objects).is_empty()
+        lock_ignoring_poison(&self.objects).is_empty()
     }
 
     /// Whether an object in the state has this ID.
@@ -68,7 +70,7 @@ impl InState {
 
     /// The object with this ID.
     pub(crate) fn get(&self, id: &str) -> Option<Common> {
-        Some(held(&self.objects).get(id)?.1.clone())
+        Some(lock_ignoring_poison(&self.objects).get(id)?.1.clone())
     }
 
     /// Records that an object's removal is planned.
@@ -94,7 +96,7 @@ impl InState {
 
     /// The ID and state of the object with this owner name, if that same object is on these hosts.
     pub(crate) fn on(&self, owner: &str, facts: &Facts) -> Option<(String, Common)> {
-        let objects = held(&self.objects);
+        let objects = lock_ignoring_poison(&self.objects);
         facts.values().filter_map(Fact::known).find_map(|host| {
             let (id, (name, state)) = objects.get_key_value(&host.owner.as_ref()?.id)?;
             (name == owner).then(|| (id.clone(), state.clone()))

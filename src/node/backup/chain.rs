@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use formats::{
     backup::{
         BackupName, Job, Listed, Owner,
-        delta::{self, Entry, Kind as EntryKind, Timeline, hour_prefix, intact_base, membership},
+        delta::{self, Entry, EntryKind, Timeline, hour_prefix, intact_base, membership},
     },
     digest::sha256,
 };

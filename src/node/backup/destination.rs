@@ -24,7 +24,7 @@ pub(super) fn directory(root: &Root, job: &Job) -> Option<Directory> {
 #[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
 pub(super) fn store_failure(error: store::Error) -> Failed {
     let kind = if error.is_transient() { Kind::NotYet } else { Kind::CommandFailed };
-    let rotation = if error.kind == store::Kind::Denied {
+    let rotation = if error.kind == store::ErrorKind::Denied {
         "A host keeps a key that has worked, until the schedule's secrets_version changes. "
     } else {
         ""

@@ -7,7 +7,7 @@ use std::{convert::Infallible, time::Duration};
 
 use formats::backup::{
     Deltas, Job, Listed,
-    delta::{Entry, Kind, hour_prefix},
+    delta::{Entry, EntryKind, hour_prefix},
 };
 use store::Bucket;
 use tokio::time::sleep;
@@ -45,7 +45,7 @@ pub(super) async fn await_turn(
         }
         // A delta from a host whose clock is ahead says nothing about this interval.
         let is_current = |entry: &Entry| {
-            entry.kind == Kind::Delta && (start_s..=now_s() + 1).contains(&entry.at_s)
+            entry.kind == EntryKind::Delta && (start_s..=now_s() + 1).contains(&entry.at_s)
         };
         if let Some(delta) = entries.into_iter().filter(is_current).max() {
             return Ok(Some(delta));

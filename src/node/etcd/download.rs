@@ -58,7 +58,7 @@ pub(crate) async fn concatenate(
 }
 
 fn failure(error: &store::Error) -> Failed {
-    if error.kind == store::Kind::Damaged {
+    if error.kind == store::ErrorKind::Damaged {
         Failed::new(Kind::ChecksumMismatch, "", error.to_string())
             .hint("Nothing was changed. Choose another backup.")
     } else {

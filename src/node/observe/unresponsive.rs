@@ -7,14 +7,14 @@ use std::{
     time::{Duration, Instant},
 };
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 
 const REMEMBERED: Duration = Duration::from_mins(1);
 
 static SINCE: Mutex<BTreeMap<String, Instant>> = Mutex::new(BTreeMap::new());
 
 fn since() -> MutexGuard<'static, BTreeMap<String, Instant>> {
-    held(&SINCE)
+    lock_ignoring_poison(&SINCE)
 }
 
 pub(super) fn contains(endpoint: &str) -> bool {

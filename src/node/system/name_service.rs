@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Mutex, time::Duration};
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 
 use super::command;
 use crate::files::root::Root;
@@ -35,7 +35,7 @@ pub(crate) fn entry(root: &Root, table: &str, key: &str) -> Option<Vec<String>> 
     let getent = installed("getent");
     let has_getent = getent.is_some();
     let program = getent.or_else(|| installed("id"))?;
-    let cache = || held(&CACHE);
+    let cache = || lock_ignoring_poison(&CACHE);
     let cache_key = (program, table.to_owned(), key.to_owned());
     if let Some(fields) = cache().get(&cache_key) {
         return Some(fields.clone());

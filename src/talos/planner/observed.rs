@@ -166,8 +166,9 @@ impl Observed {
     /// Whether the endpoint now belongs to a different Proxmox cluster than the recorded one. That
     /// cluster may use the same node and storage names.
     pub fn is_different_cluster(&self) -> bool {
-        let is_other = |recorded| self.cluster.as_ref().is_some_and(|actual| actual != recorded);
-        self.recorded.cluster.as_ref().is_some_and(is_other)
+        let differs_from =
+            |recorded| self.cluster.as_ref().is_some_and(|actual| actual != recorded);
+        self.recorded.cluster.as_ref().is_some_and(differs_from)
     }
 
     /// `None` if the storage was not queried on this node.

@@ -204,8 +204,8 @@ fn installer(config: &Config, desired: &Desired, diagnostics: &mut Diagnostics) 
     }
     let tag = inputs.imager.split('@').next().unwrap_or_default();
     let tag = tag.rsplit_once(':').map_or("", |(_, tag)| tag);
-    let is_other = release::TalosVersion::parse(tag).is_ok_and(|tagged| tagged != *version);
-    if is_other {
+    let differs_from = release::TalosVersion::parse(tag).is_ok_and(|tagged| tagged != *version);
+    if differs_from {
         diagnostics.warning(
             Config::BUILDER.member(BuilderConfig::IMAGER),
             "Imager version differs from talos_version",

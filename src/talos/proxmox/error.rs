@@ -5,14 +5,14 @@ use std::{collections::BTreeMap, io, sync::Arc};
 use crate::{ContentKind, Fingerprint, Leftover, Missing, NameError, Upid};
 
 /// A failed operation. `Display` gives a sentence fragment without the source, which is the
-/// [`Kind`].
+/// [`ErrorKind`].
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("failed to {operation} at {endpoint}{left}")]
 pub struct Error {
     operation: String,
     endpoint: String,
     #[source]
-    kind: Box<Kind>,
+    kind: Box<ErrorKind>,
     left: Leftover,
 }
 
@@ -29,7 +29,7 @@ pub enum Setting {
 /// The cause of an [`Error`]. A `message` field holds the text from the server or the system.
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
-pub enum Kind {
+pub enum ErrorKind {
     /// The name lookup, connection or handshake failed, or the server stopped responding.
     #[error("no response: {message}")]
     Unreachable {
@@ -129,7 +129,7 @@ impl Error {
     pub(crate) fn new(
         operation: impl Into<String>,
         endpoint: impl Into<String>,
-        kind: Kind,
+        kind: ErrorKind,
     ) -> Self {
         Self {
             operation: operation.into(),
@@ -150,7 +150,7 @@ impl Error {
         self
     }
 
-    pub fn kind(&self) -> &Kind {
+    pub fn kind(&self) -> &ErrorKind {
         &self.kind
     }
 
@@ -165,14 +165,14 @@ impl Error {
 
     /// Whether the object is known not to exist. After any other error, its existence is unknown.
     pub fn is_not_found(&self) -> bool {
-        matches!(*self.kind, Kind::NotFound { .. })
+        matches!(*self.kind, ErrorKind::NotFound { .. })
     }
 
     /// Whether a retry may succeed without intervention.
     pub fn is_transient(&self) -> bool {
         match &*self.kind {
-            Kind::Unreachable { .. } | Kind::Interrupted { .. } => true,
-            Kind::Server { status, message } => {
+            ErrorKind::Unreachable { .. } | ErrorKind::Interrupted { .. } => true,
+            ErrorKind::Server { status, message } => {
                 matches!(status, 502..=504 | 595..=599)
                     || *status == 500
                         && (message.contains("timeout") || message.contains("cfs-lock"))
@@ -184,46 +184,54 @@ impl Error {
     /// What the user should do next. Empty if there is no general advice.
     pub fn hint(&self) -> String {
         match &*self.kind {
-            Kind::Unreachable { .. } => "check that the node is running and that this machine can \
+            ErrorKind::Unreachable { .. } => {
+                "check that the node is running and that this machine can \
                                          reach its API port."
-                .to_owned(),
-            Kind::Fingerprint { presented } => format!(
+                    .to_owned()
+            }
+            ErrorKind::Fingerprint { presented } => format!(
                 "compare {presented} with the fingerprint in the node's web interface, and trust \
                  it if they match."
             ),
-            Kind::Certificate { presented, .. } => format!(
+            ErrorKind::Certificate { presented, .. } => format!(
                 "trust the cluster's CA (/etc/pve/pve-root-ca.pem), or the fingerprint \
                  {presented} after comparing it with the node's."
             ),
-            Kind::Expired { .. } => {
+            ErrorKind::Expired { .. } => {
                 "create a new API token, or extend the expiry date of this one.".to_owned()
             }
-            Kind::Unauthorized { .. } => "check the user, realm, token ID and secret. A token has \
+            ErrorKind::Unauthorized { .. } => {
+                "check the user, realm, token ID and secret. A token has \
                                           the form USER@REALM!TOKENID=UUID."
-                .to_owned(),
-            Kind::Forbidden(missing) => format!(
+                    .to_owned()
+            }
+            ErrorKind::Forbidden(missing) => format!(
                 "grant {missing}. With privilege separation, both the token and its user need the \
                  privilege."
             ),
-            Kind::StorageUnavailable { .. } => "enable the storage for this node, or bring its \
+            ErrorKind::StorageUnavailable { .. } => {
+                "enable the storage for this node, or bring its \
                                                 disk or network share back online."
-                .to_owned(),
-            Kind::ContentType { content, .. } => format!(
+                    .to_owned()
+            }
+            ErrorKind::ContentType { content, .. } => format!(
                 "add {content} to the storage's content types, or use a file-based storage \
                  (directory, NFS, CIFS, CephFS or Btrfs)."
             ),
-            Kind::NoSpace { .. } => "free up space on the storage, and in /var/tmp on the node \
+            ErrorKind::NoSpace { .. } => {
+                "free up space on the storage, and in /var/tmp on the node \
                                      that receives the upload."
-                .to_owned(),
-            Kind::Exists { volume_id, .. } => {
+                    .to_owned()
+            }
+            ErrorKind::Exists { volume_id, .. } => {
                 format!(
                     "choose another file name, delete {volume_id}, or allow it to be overwritten."
                 )
             }
-            Kind::Interrupted { .. } => {
+            ErrorKind::Interrupted { .. } => {
                 "try again. The upload restarts from the beginning.".to_owned()
             }
-            Kind::SecondFactor => "use an API token.".to_owned(),
+            ErrorKind::SecondFactor => "use an API token.".to_owned(),
             _ => String::new(),
         }
     }

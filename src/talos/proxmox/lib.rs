@@ -2,7 +2,7 @@
 //! node, deletion, tasks and privileges.
 //!
 //! A [`Client`] retries reads, and always distinguishes "does not exist" (`None` or
-//! [`Kind::NotFound`]) from "unknown" (any other [`Kind`]). Uploads are streamed in constant memory
+//! [`ErrorKind::NotFound`]) from "unknown" (any other [`ErrorKind`]). Uploads are streamed in constant memory
 //! and report any partial file that they leave ([`Error::left`]). [`distribute()`] transfers one
 //! file to several storages concurrently.
 //!
@@ -25,7 +25,7 @@ pub use api::client::Client;
 pub use api::pace::Pace;
 pub use connection::fingerprint::{Fingerprint, ParseFingerprintError};
 pub use connection::settings::{Credentials, Settings, Trust};
-pub use error::{Error, Kind, Setting};
+pub use error::{Error, ErrorKind, Setting};
 pub use secret::Secret;
 pub use storage::content::Volume;
 pub use storage::name::{ContentKind, NameError, check_file_name, normalise_file_name};

@@ -9,7 +9,7 @@ use std::{
     sync::{Mutex, MutexGuard},
 };
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use talos_planner::{Desired, Observed, Recorded, VolumeKey};
 use tokio::sync::{RwLock, RwLockReadGuard};
 
@@ -48,7 +48,7 @@ pub(crate) struct Claims {
 
 impl Claims {
     fn table(&self) -> MutexGuard<'_, Table> {
-        held(&self.table)
+        lock_ignoring_poison(&self.table)
     }
 
     /// Replaces the claims of `who`. Returns a location that another resource claims for different

@@ -62,7 +62,7 @@ impl ArtifactError {
         };
         matches!(
             error.kind(),
-            proxmox::Kind::Exists { size_bytes: Some(found), .. } if *found == size_bytes
+            proxmox::ErrorKind::Exists { size_bytes: Some(found), .. } if *found == size_bytes
         )
     }
 
@@ -70,7 +70,7 @@ impl ArtifactError {
     pub(super) fn received_sha256(&self) -> Option<&str> {
         match self {
             Self::Proxmox(error) => match error.kind() {
-                proxmox::Kind::Checksum { got, .. } => Some(got),
+                proxmox::ErrorKind::Checksum { got, .. } => Some(got),
                 _ => None,
             },
             _ => None,
@@ -103,10 +103,10 @@ impl ArtifactError {
             return None;
         };
         match error.kind() {
-            proxmox::Kind::Unauthorized { .. }
-            | proxmox::Kind::Expired { .. }
-            | proxmox::Kind::SecondFactor => Some(Refused::Login(self.observation_error())),
-            proxmox::Kind::Fingerprint { .. } | proxmox::Kind::Certificate { .. } => {
+            proxmox::ErrorKind::Unauthorized { .. }
+            | proxmox::ErrorKind::Expired { .. }
+            | proxmox::ErrorKind::SecondFactor => Some(Refused::Login(self.observation_error())),
+            proxmox::ErrorKind::Fingerprint { .. } | proxmox::ErrorKind::Certificate { .. } => {
                 Some(Refused::Certificate(self.observation_error()))
             }
             _ => None,
@@ -119,7 +119,7 @@ impl ArtifactError {
             return None;
         };
         match error.kind() {
-            proxmox::Kind::Forbidden(missing) => Some(missing.to_string()),
+            proxmox::ErrorKind::Forbidden(missing) => Some(missing.to_string()),
             _ => None,
         }
     }
@@ -142,7 +142,7 @@ impl ArtifactError {
         match self {
             Self::Factory(error) => error.hint(),
             Self::Proxmox(error) => match error.kind() {
-                proxmox::Kind::Fingerprint { presented: observed } => format!(
+                proxmox::ErrorKind::Fingerprint { presented: observed } => format!(
                     "compare it with the fingerprint in the node's web interface. If they match, \
                      set fingerprint = \"{observed}\" in the provider's proxmox block."
                 ),
@@ -191,10 +191,10 @@ impl ArtifactError {
             | Self::Refused { place: None, .. }
             | Self::Image(cache::Error::Local { .. }) => of_step(),
             Self::Proxmox(error) => match error.kind() {
-                proxmox::Kind::Name { .. } | proxmox::Kind::Exists { .. } => {
+                proxmox::ErrorKind::Name { .. } | proxmox::ErrorKind::Exists { .. } => {
                     Some(Common::FILE_NAME.into())
                 }
-                proxmox::Kind::Source { .. } => None,
+                proxmox::ErrorKind::Source { .. } => None,
                 _ => of_step(),
             },
             Self::Registry(error) => Some(registry_place(error, desired, step)),

@@ -7,12 +7,12 @@ use model::{Diagnostics, Schema};
 use talos_planner::FactoryInputs;
 use tf_plugin::provider::{Change, Current, Import, Outcome, Plan, Resource};
 
-use crate::{context::Shared, kind::Kind, lifecycle};
+use crate::{context::Shared, lifecycle, resource_type::ResourceType};
 
 /// Implements both resource types.
 pub(crate) struct TalosArtifact(pub(crate) Arc<Shared>);
 
-impl<K: Kind> Resource<K> for TalosArtifact {
+impl<K: ResourceType> Resource<K> for TalosArtifact {
     fn type_name(&self) -> &'static str {
         K::TYPE_NAME
     }

@@ -142,7 +142,7 @@ fn read_proxmox(
     settings.node_endpoints = block.node_endpoints.to_map();
     // Report the errors that need no network access before anything is planned.
     if let (false, Err(error)) = (configured.is_null(), proxmox::Client::new(settings.clone()))
-        && let proxmox::Kind::Settings { setting, message } = error.kind()
+        && let proxmox::ErrorKind::Settings { setting, message } = error.kind()
     {
         let name = match setting {
             proxmox::Setting::Endpoint => ProxmoxBlock::ENDPOINT,

@@ -5,11 +5,11 @@ use planning::config::reports::Reports;
 use runtime::computed;
 use talos_planner::{Desired, ImagerOutput, Observed, Source, Step, drift, status};
 
-use super::kind::Kind;
+use super::resource_type::ResourceType;
 
 /// Sets the outputs that are known before `steps` are applied.
 pub(super) fn set_planned(
-    state: &mut impl Kind,
+    state: &mut impl ResourceType,
     desired: &Desired,
     observed: &Observed,
     steps: &[Step],
@@ -48,7 +48,7 @@ pub(super) fn set_planned(
 /// Marks the outputs that only the apply can determine as unknown, after [`set_planned`]. A
 /// recorded checksum stays known, because the apply accepts no other build.
 pub(super) fn set_apply_time_outputs(
-    state: &mut impl Kind,
+    state: &mut impl ResourceType,
     desired: &Desired,
     observed: &Observed,
 ) {
@@ -62,7 +62,7 @@ pub(super) fn set_apply_time_outputs(
     }
 }
 
-fn mark_bytes_unknown(state: &mut impl Kind) {
+fn mark_bytes_unknown(state: &mut impl ResourceType) {
     let common = state.common_mut();
     (common.sha256, common.size_bytes) = (Attr::unknown(), Attr::unknown());
     if let Some(image) = state.image_mut() {
@@ -70,7 +70,7 @@ fn mark_bytes_unknown(state: &mut impl Kind) {
     }
 }
 
-fn mark_digest_unknown(state: &mut impl Kind) {
+fn mark_digest_unknown(state: &mut impl ResourceType) {
     state.common_mut().installer_image_digest = Attr::unknown();
     if let Some(image) = state.image_mut() {
         image.installer_image_digest = Attr::unknown();
@@ -78,7 +78,7 @@ fn mark_digest_unknown(state: &mut impl Kind) {
 }
 
 /// Sets the outputs, `drift` and `status` from an observation.
-pub(super) fn set_observed(state: &mut impl Kind, desired: &Desired, observed: &Observed) {
+pub(super) fn set_observed(state: &mut impl ResourceType, desired: &Desired, observed: &Observed) {
     set_outputs(state, desired, observed);
     let reports = &mut state.common_mut().reports;
     computed::report(reports, &drift(desired, observed), &status(desired, observed));
@@ -86,7 +86,7 @@ pub(super) fn set_observed(state: &mut impl Kind, desired: &Desired, observed: &
 
 /// The first output whose applied value differs from its planned value.
 #[allow(clippy::disallowed_methods, reason = "the names come from the schema")]
-pub(super) fn changed_output<K: Kind>(planned: &K, applied: &K) -> Option<&'static str> {
+pub(super) fn changed_output<K: ResourceType>(planned: &K, applied: &K) -> Option<&'static str> {
     let (planned, applied, reports) = (planned.to_value(), applied.to_value(), Reports::block());
     let names = K::block().attributes.into_iter().map(|one| one.name);
     names
@@ -106,7 +106,7 @@ fn matches_plan(planned: &Value, applied: &Value) -> bool {
     }
 }
 
-fn set_outputs(state: &mut impl Kind, desired: &Desired, observed: &Observed) {
+fn set_outputs(state: &mut impl ResourceType, desired: &Desired, observed: &Observed) {
     let common = state.common_mut();
     let bytes = observed.bytes(desired).filter(|_| desired.has_image());
     common.sha256 = bytes.as_ref().map(|bytes| bytes.sha256.clone()).into();

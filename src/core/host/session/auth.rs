@@ -8,7 +8,7 @@ use std::{
     sync::Arc,
 };
 
-use formats::{mutex::held, text::decode};
+use formats::{mutex::lock_ignoring_poison, text::decode};
 use russh::{
     AgentAuthError, MethodKind, MethodSet,
     client::{AuthResult, Handle, KeyboardInteractiveAuthResponse},
@@ -68,7 +68,7 @@ pub(crate) async fn login(
         is_cut,
         was_rejected: login.was_rejected,
         sent_password: login.sent_password,
-        banner: held(banner).as_str().into(),
+        banner: lock_ignoring_poison(banner).as_str().into(),
     })
 }
 

@@ -25,7 +25,7 @@ use tokio::time::timeout;
 
 use algorithms::{ALGORITHMS, CIPHERS, key_exchanges, same_type, without};
 use dial::dial;
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use peer::Peer;
 pub(crate) use shared::Shared;
 
@@ -125,7 +125,7 @@ impl Hop<'_> {
         let is_direct = through.is_none() && self.proxy_command.is_none();
         let addresses = if is_direct { self.addresses().await? } else { Vec::new() };
         let banner = self.shared.banner(self.host, self.port);
-        held(&banner).clear();
+        lock_ignoring_poison(&banner).clear();
         let (name, port) = self.known_as();
         let known = KnownKeys::read(self.known_hosts, name, port)?;
         let mut algorithms = self.algorithms(&known);
@@ -155,7 +155,7 @@ impl Hop<'_> {
                     timeout(self.timing.login, login)
                         .await
                         .unwrap_or_else(|_| Err(self.timeout(self.timing.login, LOGGING_IN)))?;
-                    held(&banner).clear();
+                    lock_ignoring_poison(&banner).clear();
                     // Not before the login: cloud-init replaces the image's host keys before it
                     // authorizes ours.
                     if let Some((first_use, key)) = self.first_use.zip(key) {
@@ -255,7 +255,7 @@ impl Hop<'_> {
                 client::connect_stream(config, channel.into_stream(), peer).await
             }
         };
-        let verdict = held(&verdict).take();
+        let verdict = lock_ignoring_poison(&verdict).take();
         match (handshake, verdict) {
             (_, Some(Err(rejection))) => Err(Error::HostKey(Arc::new(rejection))),
             (Ok(handle), verdict) => Ok((handle, verdict.and_then(Result::ok).flatten())),
@@ -323,7 +323,7 @@ impl Hop<'_> {
             port: self.port,
             seconds: limit.as_secs(),
             doing,
-            banner: held(&self.shared.banner(self.host, self.port)).clone(),
+            banner: lock_ignoring_poison(&self.shared.banner(self.host, self.port)).clone(),
         }
     }
 

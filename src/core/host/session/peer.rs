@@ -5,7 +5,7 @@ use std::{
     time::{SystemTime, UNIX_EPOCH},
 };
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use russh::{
     Channel,
     client::{self, ChannelOpenHandle, Msg},
@@ -106,7 +106,7 @@ impl client::Handler for Peer {
         let rejection = self.verify(presented);
         let is_trusted = rejection.is_none();
         let key = (!self.is_certified(presented)).then(|| presented.public_key());
-        *held(&self.verdict) = Some(rejection.map_or(Ok(key), Err));
+        *lock_ignoring_poison(&self.verdict) = Some(rejection.map_or(Ok(key), Err));
         Ok(is_trusted)
     }
 
@@ -115,7 +115,7 @@ impl client::Handler for Peer {
         banner: &str,
         _: &mut client::Session,
     ) -> Result<(), russh::Error> {
-        let mut received = held(&self.banner);
+        let mut received = lock_ignoring_poison(&self.banner);
         *received = text::excerpt(&format!("{received}\n{banner}"));
         info!(host = self.host, banner = *received, "received the SSH banner");
         Ok(())

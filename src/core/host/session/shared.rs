@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use tokio::{sync::Mutex as AsyncMutex, time::Instant};
 
 use super::{Hop, Session, open};
@@ -31,7 +31,7 @@ pub(crate) struct Shared {
 
 impl Shared {
     pub(crate) fn banner(&self, host: &str, port: u16) -> Banner {
-        Arc::clone(held(&self.banners).entry((host.to_owned(), port)).or_default())
+        Arc::clone(lock_ignoring_poison(&self.banners).entry((host.to_owned(), port)).or_default())
     }
 
     /// The session of the jump host before `next`. A login for each host behind it would exceed
@@ -43,7 +43,7 @@ impl Shared {
     ) -> Result<Arc<Session>, Error> {
         let (requested, timing) = (Instant::now(), next.timing);
         let key = (bastion.clone(), next.proxy_command.map(str::to_owned));
-        let slot = Arc::clone(held(&self.bastions).entry(key).or_default());
+        let slot = Arc::clone(lock_ignoring_poison(&self.bastions).entry(key).or_default());
         let mut last = slot.lock().await;
         if let Some(last) = &mut *last {
             let is_fresh = last.ended >= requested;
@@ -77,6 +77,6 @@ impl Shared {
 
     /// Closes each connection to a jump host with the last session that it carries.
     pub(crate) fn release(&self) {
-        held(&self.bastions).clear();
+        lock_ignoring_poison(&self.bastions).clear();
     }
 }

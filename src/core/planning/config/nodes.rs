@@ -342,8 +342,9 @@ fn uncertain(prior: &Value, config: &Value) -> Vec<String> {
     let is_uncertain = |(key, was): &(&String, &Value)| {
         let node = config.get(key);
         // A node that goes, or leaves its machine: Core may destroy that first.
-        let is_other = |name| node.get(name) != was.get(name);
-        let is_destroyed = !was.get("machine").is_null() && is_other("machine") && is_other("host");
+        let differs_from = |name| node.get(name) != was.get(name);
+        let is_destroyed =
+            !was.get("machine").is_null() && differs_from("machine") && differs_from("host");
         is_destroyed
             || config.is_unknown()
             || node.is_unknown()

@@ -22,7 +22,7 @@ pub use self::{
     config::{Connection, JumpHostConfig, LoginConfig, SshConfig},
     settings::Settings,
 };
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 
 /// What identifies a machine within one run: host, port, profile and `machine`.
 type MachineKey = (String, Option<i64>, Option<String>, Option<String>);
@@ -76,7 +76,7 @@ impl Logins {
         if own.key().is_some() {
             return Some(own);
         }
-        let pins: Vec<FirstUse> = held(&self.pins)
+        let pins: Vec<FirstUse> = lock_ignoring_poison(&self.pins)
             .iter()
             .filter(|((host, port, profile, _), pin)| {
                 *host == node.host
@@ -109,7 +109,7 @@ impl Logins {
         applies.then(|| {
             let node = node.clone();
             let key = (node.host, node.port, node.ssh_profile, node.machine);
-            held(&self.pins).entry(key).or_default().clone()
+            lock_ignoring_poison(&self.pins).entry(key).or_default().clone()
         })
     }
 

@@ -13,7 +13,7 @@ use std::{
     time::Duration,
 };
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 
 use super::at_home;
 
@@ -76,7 +76,7 @@ impl ConfigFile {
     }
 
     pub(super) fn resolve(&self, query: &Query) -> Result<HostConfig, String> {
-        let mut answers = held(&self.answers);
+        let mut answers = lock_ignoring_poison(&self.answers);
         let answer = answers.entry(query.clone());
         answer.or_insert_with(|| HostConfig::parse(&self.evaluate(query)?, query)).clone()
     }
@@ -127,7 +127,10 @@ impl ConfigFile {
         }
         let errors = String::from_utf8_lossy(&output.stderr);
         let errors = errors.replace(&copy.path().display().to_string(), &path);
-        Err(format!("OpenSSH rejects the configuration for {host}: {}", host::shown(errors.trim())))
+        Err(format!(
+            "OpenSSH rejects the configuration for {host}: {}",
+            host::sanitize(errors.trim())
+        ))
     }
 }
 

@@ -38,7 +38,7 @@ async fn only_a_whole_snapshot_becomes_a_backup() {
     let directory = Directory::new(place.path());
     let places = Places { bucket: None, folder: "", directory: Some(&directory) };
     let cut = back_up(places, &[&[7; 1000]]).await;
-    assert_eq!(cut.expect_err("it was cut off").kind, Kind::Damaged);
+    assert_eq!(cut.expect_err("it was cut off").kind, ErrorKind::Damaged);
     assert_eq!(directory.list(), Ok(Vec::new()));
     let manifest = whole(places, 1000).await.expect("a backup").manifest;
     assert_eq!(manifest.size, 1000);
@@ -69,7 +69,7 @@ async fn reports_a_full_disk_and_leaves_no_file() {
     std::os::unix::fs::symlink("/dev/full", unfinished).expect("a link");
     let places = Places { bucket: None, folder: "", directory: Some(&directory) };
     let full = whole(places, 1000).await.expect_err("no room");
-    assert_eq!((full.kind, full.hint()), (Kind::Full, "Free some space, or raise the quota."));
+    assert_eq!((full.kind, full.hint()), (ErrorKind::Full, "Free some space, or raise the quota."));
     assert_eq!(directory.list(), Ok(Vec::new()));
 }
 

@@ -44,7 +44,7 @@ async fn a_failed_creation_deletes_a_key_that_is_not_visible_yet() {
     cloud.fail_times("ScheduleKeyDeletion", Fault::Error(400, "NotFoundException"), 2);
     let kms = open(&cloud).await;
     let error = kms.create_key(&key()).await.expect_err("denied");
-    assert_eq!(error.kind, Kind::Denied);
+    assert_eq!(error.kind, ErrorKind::Denied);
     let observed = kms.observe_key(KEY).await.expect("a response");
     assert_eq!(observed.expect("a key").state, "PendingDeletion");
     assert_eq!(kms.alias_target(&key()).await, Ok(None));
@@ -64,5 +64,5 @@ async fn an_unreadable_rotation_status_is_an_error_and_not_drift() {
     let denied = Fault::Error(400, "AccessDeniedException");
     cloud.fail("GetKeyRotationStatus", denied);
     let error = kms.key_drift(&key(), KEY).await.expect_err("denied");
-    assert_eq!(error.kind, Kind::Denied);
+    assert_eq!(error.kind, ErrorKind::Denied);
 }

@@ -9,7 +9,7 @@ use aws_sdk_s3::{
 use formats::backup::Listed;
 
 use super::{Bucket, MAX_LISTED, checksum::md5};
-use crate::error::{self, Error, Kind};
+use crate::error::{self, Error, ErrorKind};
 
 /// The maximum number of objects in one `DeleteObjects` request.
 const BATCH: usize = 1000;
@@ -179,7 +179,7 @@ impl Bucket {
         let objects: Result<Vec<_>, _> = objects.collect();
         let delete = Delete::builder().set_objects(objects.ok()).build();
         let delete =
-            delete.map_err(|error| Error::new(Kind::Other, "deleting", error.to_string()))?;
+            delete.map_err(|error| Error::new(ErrorKind::Other, "deleting", error.to_string()))?;
         let call = self.client.delete_objects().bucket(&self.name);
         // The SDK sends only a CRC32, which MinIO did not accept before its release of 2025-01-20.
         let call = call.delete(delete).customize().mutate_request(|request| {
@@ -207,7 +207,7 @@ impl Bucket {
         let answer = call.set_version_id(version.clone()).send().await;
         match answer.map_err(|error| self.failed("deleting", path, &error)) {
             Ok(answer) => Ok(answer.delete_marker == Some(true)),
-            Err(error) if error.kind == Kind::Missing => Ok(false),
+            Err(error) if error.kind == ErrorKind::Missing => Ok(false),
             Err(error) => Err(error),
         }
     }

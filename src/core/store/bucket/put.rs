@@ -5,7 +5,7 @@ use std::time::Duration;
 use aws_sdk_s3::primitives::ByteStream;
 
 use super::{Bucket, checksum::Checksum};
-use crate::error::{Error, Kind};
+use crate::error::{Error, ErrorKind};
 
 /// The delays before a write is repeated that conflicted with a concurrent one.
 const CONFLICT_DELAYS_MS: [u64; 4] = [100, 300, 1000, 3000];
@@ -29,10 +29,10 @@ impl Bucket {
         };
         match written {
             Ok(()) => Ok(Created::New),
-            Err(error) if error.kind == Kind::Exists => Ok(Created::Exists),
+            Err(error) if error.kind == ErrorKind::Exists => Ok(Created::Exists),
             // Google Cloud Storage ignores the condition, and denies the replacement to a key that
             // cannot delete.
-            Err(error) if error.kind == Kind::Denied => match self.list(path).await {
+            Err(error) if error.kind == ErrorKind::Denied => match self.list(path).await {
                 Ok(found) if found.iter().any(|object| object.path.is_empty()) => {
                     Ok(Created::Exists)
                 }
@@ -99,6 +99,6 @@ impl Bucket {
             return Ok(());
         }
         let why = "the store's checksum does not match the uploaded data";
-        Err(Error::new(Kind::Damaged, self.doing("writing", path), why))
+        Err(Error::new(ErrorKind::Damaged, self.doing("writing", path), why))
     }
 }

@@ -167,5 +167,5 @@ async fn a_denied_write_means_that_the_object_exists_only_if_it_is_listed() {
     cloud.fail("PutObject", Fault::Error(403, "AccessDenied"));
     assert_eq!(bucket.create("claim.1", Vec::new()).await, Ok(Created::Exists));
     let unlisted = bucket.create("claim", Vec::new()).await;
-    assert_eq!(unlisted.map_err(|error| error.kind), Err(Kind::Denied));
+    assert_eq!(unlisted.map_err(|error| error.kind), Err(ErrorKind::Denied));
 }

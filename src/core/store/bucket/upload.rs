@@ -15,7 +15,7 @@ use super::{
     Bucket,
     checksum::{Checksum, SignedAs, sha256},
 };
-use crate::error::{Error, Kind};
+use crate::error::{Error, ErrorKind};
 
 /// The minimum size of every part except the last (S3 multipart upload limits).
 const PART_SIZE: usize = 5 << 20;
@@ -98,7 +98,7 @@ impl Upload {
             return Ok(());
         };
         // A store that rejects a header may close the connection while the body is being sent.
-        let is_cut = self.id.is_some() && error.kind == Kind::Unreachable;
+        let is_cut = self.id.is_some() && error.kind == ErrorKind::Unreachable;
         if !error.is_rejection() && !is_cut {
             return Err(error);
         }
@@ -146,7 +146,7 @@ impl Upload {
             Some(Ok(sent)) => self.sent.push(sent?),
             Some(Err(error)) => {
                 let doing = self.bucket.doing("writing", &self.path);
-                return Err(Error::new(Kind::Other, doing, error.to_string()));
+                return Err(Error::new(ErrorKind::Other, doing, error.to_string()));
             }
             None => {}
         }
@@ -162,7 +162,7 @@ impl Upload {
         match done {
             // The name was unused, so an existing object may be from an attempt whose response was
             // lost.
-            Err(error) if error.kind == Kind::Exists => {
+            Err(error) if error.kind == ErrorKind::Exists => {
                 // Google Cloud Storage is reported to answer a composite checksum with 412 too.
                 if !self.sent.is_empty()
                     && self.checksum == Checksum::Sha256
@@ -228,7 +228,7 @@ impl Upload {
         }
         let has = size.map_or_else(|| "none".to_owned(), |size| size.to_string());
         let why = format!("{} bytes were uploaded, but the store has {has}", self.size);
-        Err(Error::new(Kind::Damaged, self.bucket.doing("writing", &self.path), why))
+        Err(Error::new(ErrorKind::Damaged, self.bucket.doing("writing", &self.path), why))
     }
 
     /// Aborts the upload. If the store is unreachable, the parts stay invisible until its lifecycle

@@ -8,7 +8,7 @@ use reqwest::Response;
 use tokio::{sync::mpsc, task::spawn_blocking};
 
 use crate::{
-    error::{Error, Kind},
+    error::{Error, ErrorKind},
     file_key::FileKey,
     sealed::{Opened, copy_in_pieces},
     web,
@@ -30,7 +30,7 @@ pub struct Link {
 pub struct Download(Response);
 
 fn unavailable(why: String) -> Error {
-    Error::new(Kind::Unreachable, "downloading the backup", why)
+    Error::new(ErrorKind::Unreachable, "downloading the backup", why)
 }
 
 /// The cause of a failed request, without the secret URL.
@@ -51,7 +51,7 @@ impl Download {
     }
 
     /// Passes the decrypted and decompressed content to `sink`, on a thread that may block, until
-    /// `sink` returns `false`. The error is [`Kind::Damaged`] only if the object itself is corrupt.
+    /// `sink` returns `false`. The error is [`ErrorKind::Damaged`] only if the object itself is corrupt.
     pub async fn decrypt(
         self,
         key: FileKey,
@@ -65,7 +65,7 @@ impl Download {
             let opened = Opened::with_file_key(pieces, &key);
             let opened = opened.map_err(|error| unavailable(error.to_string()))?;
             copy_in_pieces(opened, sink).map_err(|error| {
-                let kind = if has_length { Kind::Damaged } else { Kind::Unreachable };
+                let kind = if has_length { ErrorKind::Damaged } else { ErrorKind::Unreachable };
                 Error::new(kind, "decrypting the backup", error.to_string())
             })
         });

@@ -31,10 +31,10 @@ async fn a_file_key_decrypts_only_its_own_file() {
     let mut flipped = file.clone();
     flipped[200_000] ^= 1;
     for (object, kind) in [
-        (other, Kind::Unreachable),
-        (b"<html>Sign in</html>".to_vec(), Kind::Unreachable),
-        (flipped, Kind::Damaged),
-        (file[..200_000].to_vec(), Kind::Damaged),
+        (other, ErrorKind::Unreachable),
+        (b"<html>Sign in</html>".to_vec(), ErrorKind::Unreachable),
+        (flipped, ErrorKind::Damaged),
+        (file[..200_000].to_vec(), ErrorKind::Damaged),
     ] {
         cloud.put("a", object);
         let error = download(&cloud, &key).await.expect_err("another object");
@@ -44,7 +44,7 @@ async fn a_file_key_decrypts_only_its_own_file() {
         cloud.heal();
         cloud.fail("GetObject", fault);
         let error = download(&cloud, &key).await.expect_err("a fault");
-        assert_eq!(error.kind, Kind::Unreachable);
+        assert_eq!(error.kind, ErrorKind::Unreachable);
         assert!(!error.to_string().contains("hunter2"), "{error}");
     }
 }

@@ -4,7 +4,7 @@ use model::Diagnostics;
 
 use super::observed_paths;
 use super::{
-    config::Config, desired::Desired, install::time_zones, symptoms::ineffective_retention,
+    config::Config, desired::Desired, diagnose::ineffective_retention, install::time_zones,
     time_zone,
 };
 use crate::{
@@ -15,7 +15,7 @@ use crate::{
         admission,
         check::{self, ALL_WRITES, CREATIONS, Check, JOINS, Stage, row},
         on_hosts::{self, OnHosts as _},
-        symptoms,
+        problems,
     },
     observation::observed::Observed,
 };
@@ -40,7 +40,7 @@ const CHECKS: [Check<View>; 11] = [
     row(ALL_WRITES, hosts),
     row(&[Stage::Read, Stage::Removal], lost_ledger),
     row(&[Stage::Read, Stage::Change], on_hosts::refuse_different_id),
-    row(&[Stage::Read], symptoms::warn),
+    row(&[Stage::Read], problems::warn),
     row(&[Stage::PlanCreation, Stage::PlanChange], new_ineffective_retention),
 ];
 

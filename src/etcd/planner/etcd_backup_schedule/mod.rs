@@ -5,6 +5,7 @@ mod checks;
 mod config;
 mod cron;
 mod desired;
+mod diagnose;
 mod findings;
 #[cfg(test)]
 mod fixture;
@@ -21,7 +22,6 @@ mod retention;
 mod schedule;
 pub mod secrets;
 mod step;
-mod symptoms;
 mod talos;
 mod time_zone;
 
@@ -30,6 +30,7 @@ pub use config::{
     Config, PingConfig, PointInTimeConfig, ProxyConfig, RehearsalConfig, RetentionConfig,
 };
 pub use desired::{Cluster, Desired, Member, ca_subject};
+pub(crate) use diagnose::missing_backup;
 pub(crate) use findings::newest_record;
 pub use findings::{newest, recovery_point};
 pub use install::{delta_service, installed, observed_paths, once, service, timers};
@@ -40,5 +41,4 @@ pub use point_in_time::read_interval;
 pub use required::{signs_certificate, updates};
 pub use schedule::check as check_schedule;
 pub use step::{Step, wave};
-pub(crate) use symptoms::missing_backup;
 pub use talos::CREDENTIALS_MODE;

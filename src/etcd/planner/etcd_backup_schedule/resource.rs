@@ -8,10 +8,10 @@ use model::Diagnostics;
 use super::{
     checks::{View, check},
     desired::Desired,
+    diagnose,
     install::schedule_metrics,
     needs::Needs,
     plan::{announce_creation, drift, plan, status},
-    symptoms,
 };
 use crate::{
     backup::{delta::progress_file, record_file},
@@ -25,7 +25,7 @@ use crate::{
     },
     name::{Name, NodeKey},
     observation::{facts::HostFacts, observed::Observed},
-    symptom::Symptom,
+    problem::Problem,
 };
 
 impl OnHosts for Desired {
@@ -52,7 +52,7 @@ impl OnHosts for Desired {
         Self { id, ..self.clone() }
     }
 
-    fn succeeding(self, before: &Self) -> Self {
+    fn with_previous(self, before: &Self) -> Self {
         Self { secrets: Needs::between(before, &self), ..self }
     }
 
@@ -100,12 +100,12 @@ impl OnHosts for Desired {
         })
     }
 
-    fn rated_drift(&self, observed: &Observed) -> Vec<Symptom> {
-        symptoms::rated_drift(self, observed)
+    fn rated_drift(&self, observed: &Observed) -> Vec<Problem> {
+        diagnose::rated_drift(self, observed)
     }
 
-    fn symptoms(&self, observed: &Observed) -> Vec<Symptom> {
-        symptoms::find(self, observed)
+    fn problems(&self, observed: &Observed) -> Vec<Problem> {
+        diagnose::find(self, observed)
     }
 
     fn status(&self, observed: &Observed) -> String {

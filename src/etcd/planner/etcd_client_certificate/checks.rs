@@ -9,7 +9,7 @@ use crate::{
     lifecycle::{
         admission,
         check::{ALL_WRITES, CREATIONS, Check, JOINS, Stage, row},
-        on_hosts, symptoms,
+        on_hosts, problems,
     },
 };
 
@@ -29,7 +29,7 @@ pub(super) const CHECKS: [Check<View>; 11] = [
     row(ALL_WRITES, check_parents_writable_only_by_root),
     row(&[Stage::Read, Stage::Removal], lost_ledger),
     row(&[Stage::Read, Stage::Change], on_hosts::refuse_different_id),
-    row(&[Stage::Read], symptoms::warn),
+    row(&[Stage::Read], problems::warn),
 ];
 
 /// A certificate is replaced routinely. Core restores a deposed object after an error of the apply,

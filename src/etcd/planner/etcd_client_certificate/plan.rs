@@ -211,7 +211,7 @@ mod tests {
         let node = before.nodes.values().next().expect("a node").clone();
         changed.nodes.insert(NodeKey::parse("2").expect("a key"), node);
         changed.record = "two nodes".to_owned();
-        let mut view = View::of(changed.succeeding(&before), observation_of(host(&before)));
+        let mut view = View::of(changed.with_previous(&before), observation_of(host(&before)));
         view.before = Some(before);
         assert_eq!(
             Desired::forecast(&view).steps,

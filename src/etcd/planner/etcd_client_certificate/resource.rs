@@ -22,7 +22,7 @@ use crate::{
     name::{Name, NodeKey},
     observation::{facts::Fact, observed::Observed},
     pki::renewal::unrenewable,
-    symptom::{Action, Kind, Symptom},
+    problem::{Action, Problem, ProblemKind},
 };
 
 impl OnHosts for Desired {
@@ -50,8 +50,8 @@ impl OnHosts for Desired {
         Self { id, ..self.clone() }
     }
 
-    fn succeeding(self, before: &Self) -> Self {
-        Self { is_changed: before.is_other(&self), ..self }
+    fn with_previous(self, before: &Self) -> Self {
+        Self { is_changed: before.differs_from(&self), ..self }
     }
 
     fn creation_fingerprint(&self) -> String {
@@ -102,30 +102,32 @@ impl OnHosts for Desired {
         sentences
     }
 
-    fn rated_drift(&self, observed: &Observed) -> Vec<Symptom> {
+    fn rated_drift(&self, observed: &Observed) -> Vec<Problem> {
         let mut found = Vec::new();
         for (key, node) in &self.nodes {
             let Some(host) = observed.host(key) else {
                 let text = format!("the certificate could not be checked on {}", self.label(key));
                 let action = Action::CheckSsh(node.host.clone());
-                found.push(Symptom::new(Kind::ClientUnchecked, text).action(action));
+                found.push(Problem::new(ProblemKind::ClientUnchecked, text).action(action));
                 continue;
             };
             let kind = match host.certificates.get(&self.certificate_file) {
-                Some(fact) if fact.is_outside_validity(host.now_ms) => Kind::InvalidCertificate,
-                _ => Kind::Drift,
+                Some(fact) if fact.is_outside_validity(host.now_ms) => {
+                    ProblemKind::InvalidCertificate
+                }
+                _ => ProblemKind::Drift,
             };
             let mut drift =
                 self.drift(&Observed::of([(key.clone(), Fact::Known(host.clone()))].into()));
             if drift.is_empty() && !is_valid(self, host) {
                 drift.push(format!("no valid certificate was found on {}", self.label(key)));
             }
-            found.extend(drift.into_iter().map(|sentence| Symptom::repairable(kind, sentence)));
+            found.extend(drift.into_iter().map(|sentence| Problem::repairable(kind, sentence)));
         }
         found
     }
 
-    fn symptoms(&self, _observed: &Observed) -> Vec<Symptom> {
+    fn problems(&self, _observed: &Observed) -> Vec<Problem> {
         Vec::new()
     }
 

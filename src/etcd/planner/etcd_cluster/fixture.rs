@@ -34,7 +34,7 @@ use crate::{
     host::rendered_file::sha256,
     lifecycle::{
         on_hosts::{Forecast, View},
-        symptoms,
+        problems,
     },
     name::NodeKey,
     observation::{
@@ -419,7 +419,7 @@ pub(crate) fn role_of(desired: &Desired, observed: &Observed, node: &str) -> &'s
 /// errors.
 pub(crate) fn warned(desired: &Desired, observed: &Observed) -> String {
     let mut diagnostics = Diagnostics::default();
-    symptoms::warn(&View::of(desired.clone(), observed.clone()), &mut diagnostics);
+    problems::warn(&View::of(desired.clone(), observed.clone()), &mut diagnostics);
     assert!(!diagnostics.has_errors(), "{diagnostics:?}");
     let reported = diagnostics.0.iter();
     let reported =

@@ -4,6 +4,7 @@ mod apply;
 mod blocker;
 mod change;
 pub mod copies;
+mod diagnose;
 mod findings;
 #[cfg(test)]
 pub(crate) mod fixture;
@@ -21,7 +22,6 @@ mod spec;
 mod state;
 mod steady;
 mod step;
-mod symptoms;
 mod takeover;
 
 pub use apply::creation::{is_abandoned, may_hold_data};
@@ -74,7 +74,7 @@ pub use render::restoration::{
     shutdown,
 };
 pub use render::revocation::{revocation_list, revocation_timer};
-pub use render::running::as_it_runs;
+pub use render::running::running_config;
 pub use render::token_key::{TokenKeyAction, token_key_action};
 pub use spec::adoption::Adoption;
 pub use spec::config::{Config, CredentialFiles};

@@ -24,14 +24,14 @@ use crate::{
 pub enum Question {
     /// Whether the versions can be downloaded for the hosts' architectures.
     Releases,
-    /// [`Answers::left`].
+    /// [`Answers::leftover_members`].
     Leftovers,
     /// [`Answers::access`].
     Access,
     /// [`Answers::sizes`].
     Sizes,
-    /// [`Answers::places`].
-    Places,
+    /// [`Answers::port_probes`].
+    PortProbes,
     /// [`Answers::disks`].
     Disks,
     /// The copies of the data on the hosts of a creation, in their facts.
@@ -48,7 +48,7 @@ pub struct Answers {
     /// Database sizes, if the quota shrinks. The steps of a plan must not depend on them.
     pub sizes: Option<Observed>,
     /// The ports and addresses that members will use.
-    pub places: Option<Observed>,
+    pub port_probes: Option<Observed>,
     /// The directories that members will use.
     pub disks: Option<Observed>,
     /// The holder of the cluster's name at its CA.
@@ -66,12 +66,12 @@ pub struct Answers {
     /// The backup that the `restore` block selects now, if an unfinished recovery has used one.
     pub configured_backup: Option<String>,
     /// The hosts of members that an unfinished creation left behind.
-    pub left: BTreeMap<NodeKey, Fact<HostFacts>>,
+    pub leftover_members: BTreeMap<NodeKey, Fact<HostFacts>>,
 }
 
 impl Answers {
     /// Whether the cluster may run on hosts that its state does not list.
-    pub fn show_move(&self, desired: &Desired) -> bool {
+    pub fn may_have_moved(&self, desired: &Desired) -> bool {
         self.registered.as_ref().is_some_and(|registered| registered.has_other_hosts(desired))
     }
 }
@@ -101,7 +101,7 @@ pub fn questions(stage: Stage, view: &View) -> Vec<Question> {
         // The sizes that the refresh stored may date from the last change.
         (Question::Sizes, changes(|was, now| now.quota_bytes() < was.quota_bytes())),
         (
-            Question::Places,
+            Question::PortProbes,
             changes(|was, now| was.ports() != now.ports() || !now.change.former_places.is_empty()),
         ),
         (Question::Disks, changes(|was, now| was.disks != now.disks)),

@@ -9,6 +9,7 @@ use crate::{
     etcd_cluster::{
         change::{Change, Desired, nodes::forces_new_cluster},
         copies::has_unmanaged_data,
+        diagnose,
         findings::drift::drift,
         forecast::forecast,
         names,
@@ -26,7 +27,7 @@ use crate::{
             status::status,
         },
         steady::is_same,
-        symptoms, takeover,
+        takeover,
     },
     host::{loaded, rendered_file::RenderedFile},
     lifecycle::{
@@ -36,7 +37,7 @@ use crate::{
     },
     name::{Name, NodeKey},
     observation::{facts::HostFacts, observed::Observed},
-    symptom::Symptom,
+    problem::Problem,
 };
 
 impl OnHosts for Desired {
@@ -72,7 +73,7 @@ impl OnHosts for Desired {
         self.ports_by_attribute()
     }
 
-    fn succeeding(mut self, before: &Self) -> Self {
+    fn with_previous(mut self, before: &Self) -> Self {
         self.change = Change::between(before, &self);
         self.with_lineage_of(before)
     }
@@ -160,15 +161,15 @@ impl OnHosts for Desired {
     }
 
     fn impact(&self, _: &NodeKey, observed: &Observed) -> Option<Impact> {
-        Some(symptoms::impact(&ClusterState::new(self, observed)))
+        Some(diagnose::impact(&ClusterState::new(self, observed)))
     }
 
-    fn rated_drift(&self, observed: &Observed) -> Vec<Symptom> {
-        symptoms::rated_drift(&ClusterState::new(self, observed))
+    fn rated_drift(&self, observed: &Observed) -> Vec<Problem> {
+        diagnose::rated_drift(&ClusterState::new(self, observed))
     }
 
-    fn symptoms(&self, observed: &Observed) -> Vec<Symptom> {
-        symptoms::find(&ClusterState::new(self, observed))
+    fn problems(&self, observed: &Observed) -> Vec<Problem> {
+        diagnose::find(&ClusterState::new(self, observed))
     }
 
     fn status(&self, observed: &Observed) -> String {

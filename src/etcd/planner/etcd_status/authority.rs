@@ -5,9 +5,9 @@ use serde::Serialize;
 use super::{dependent::Backup, timestamp::Timestamp};
 use crate::{
     etcd_step_ca::{Desired, usable_ca},
-    lifecycle::symptoms,
+    lifecycle::problems,
     observation::{facts::CaFact, observed::Observed},
-    symptom::{Health, Symptom, worst},
+    problem::{Health, Problem, worst},
 };
 
 /// The status of a CA.
@@ -33,7 +33,7 @@ pub struct Authority {
     /// The latest backup of each enabled schedule.
     pub backups: Vec<Backup>,
     /// Most severe first.
-    pub problems: Vec<Symptom>,
+    pub problems: Vec<Problem>,
 }
 
 /// A node that the CA can fail over to.
@@ -63,7 +63,7 @@ impl Authority {
                 Some(_) => "unusable",
             },
         });
-        let problems = symptoms::all(desired, observed);
+        let problems = problems::all(desired, observed);
         Self {
             standbys: standbys.collect(),
             backups: Vec::new(),

@@ -12,13 +12,13 @@ use formats::etcd::quorum::Quorum;
 
 use crate::{
     etcd_cluster::{ClusterState, Desired, Role, Trust, kept_stem, names, raised},
-    lifecycle::{symptoms, timer_helper::all_drift},
+    lifecycle::{problems, timer_helper::all_drift},
     name::NodeKey,
     observation::{
         facts::{Fact, HostFacts},
         observed::Observed,
     },
-    symptom::{Health, Symptom, sorted, worst},
+    problem::{Health, Problem, sorted, worst},
 };
 
 const UNKNOWN: &str = "unknown";
@@ -55,7 +55,7 @@ pub struct Cluster {
     /// Sorted by node key.
     pub members: Vec<Member>,
     /// Most severe first.
-    pub problems: Vec<Symptom>,
+    pub problems: Vec<Problem>,
 }
 
 /// The status of a member.
@@ -119,7 +119,7 @@ impl Cluster {
             problems: Vec::new(),
             drift,
         };
-        let mut problems = symptoms::all(desired, observed);
+        let mut problems = problems::all(desired, observed);
         problems.extend(dependents.iter().flat_map(|dependent| dependent.problems.clone()));
         cluster.problems = sorted(problems);
         cluster.health = worst(&cluster.problems);

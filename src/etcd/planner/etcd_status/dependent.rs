@@ -9,9 +9,9 @@ use crate::{
     etcd_backup_schedule::{self, missing_backup, newest_record},
     etcd_client_certificate,
     etcd_rbac::{self, Rules},
-    lifecycle::{on_hosts::OnHosts, symptoms},
+    lifecycle::{on_hosts::OnHosts, problems},
     observation::observed::Observed,
-    symptom::{Kind, Symptom},
+    problem::{Problem, ProblemKind},
 };
 
 /// Something that `doctor` has checked in this run, or could not.
@@ -26,7 +26,7 @@ pub struct Check {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Dependent {
     /// Each sentence starts with the kind and name of the resource.
-    pub problems: Vec<Symptom>,
+    pub problems: Vec<Problem>,
     /// Set for an enabled backup schedule.
     pub backup: Option<Backup>,
     pub check: Option<Check>,
@@ -62,7 +62,7 @@ impl Dependent {
         observed: &Observed,
         listing: Option<&Result<Vec<String>, String>>,
     ) -> Self {
-        let mut problems = symptoms::all(desired, observed);
+        let mut problems = problems::all(desired, observed);
         let obstacle = match listing {
             Some(Ok(paths)) => {
                 problems.extend(missing_from_bucket(desired, observed, paths));
@@ -70,7 +70,7 @@ impl Dependent {
             }
             Some(Err(why)) => {
                 let sentence = format!("the bucket could not be listed: {why}");
-                problems.push(Symptom::new(Kind::BackupsUnknown, sentence));
+                problems.push(Problem::new(ProblemKind::BackupsUnknown, sentence));
                 Some("the listing failed".to_owned())
             }
             None if desired.s3.is_some() => Some("no host could list them".to_owned()),
@@ -100,7 +100,7 @@ impl Dependent {
     ) -> Self {
         let subject = format!("client certificate {}", desired.name);
         Self {
-            problems: prefixed(desired, symptoms::all(desired, observed)),
+            problems: prefixed(desired, problems::all(desired, observed)),
             backup: None,
             check: Some(Check { subject, obstacle: unobserved(desired, observed) }),
         }
@@ -120,15 +120,17 @@ impl Dependent {
         let problems = match (desired, rules) {
             (Some(desired), Some(Ok(rules))) => etcd_rbac::drift(desired, &rules)
                 .into_iter()
-                .map(|sentence| Symptom::repairable(Kind::Drift, sentence).prefixed("etcd_rbac"))
+                .map(|sentence| {
+                    Problem::repairable(ProblemKind::Drift, sentence).prefixed("etcd_rbac")
+                })
                 .collect(),
             (Some(_), Some(Err(why))) => {
                 let sentence = format!("users and roles could not be read: {why}");
-                vec![Symptom::new(Kind::AccessDenied, sentence).without_remedy()]
+                vec![Problem::new(ProblemKind::AccessDenied, sentence).without_remedy()]
             }
             (None, Some(Ok(rules))) if !rules.is_enabled && !rules.users.is_empty() => {
                 let sentence = "authentication is disabled, so the users' roles have no effect";
-                vec![Symptom::new(Kind::UnusedUsers, sentence)]
+                vec![Problem::new(ProblemKind::UnusedUsers, sentence)]
             }
             _ => Vec::new(),
         };
@@ -142,7 +144,7 @@ fn missing_from_bucket(
     desired: &etcd_backup_schedule::Desired,
     observed: &Observed,
     paths: &[String],
-) -> Option<Symptom> {
+) -> Option<Problem> {
     let record = newest_record(desired, observed)?;
     let is_as_recent = |path: &String| {
         record.object.ends_with(path)
@@ -158,7 +160,7 @@ fn unobserved(desired: &impl OnHosts, observed: &Observed) -> Option<String> {
     Some(format!("{} is unreachable", desired.label(key)))
 }
 
-fn prefixed<D: OnHosts>(desired: &D, problems: Vec<Symptom>) -> Vec<Symptom> {
+fn prefixed<D: OnHosts>(desired: &D, problems: Vec<Problem>) -> Vec<Problem> {
     let subject = format!("{} {}", D::WHAT, desired.name());
     problems.into_iter().map(|problem| problem.prefixed(&subject)).collect()
 }

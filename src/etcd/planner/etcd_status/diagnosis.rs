@@ -18,8 +18,8 @@ use crate::{
     },
     name::NodeKey,
     observation::{facts::HostFacts, observed::Observed},
+    problem::{Action, Health, Problem, ProblemKind},
     release::version,
-    symptom::{Action, Health, Kind, Symptom},
     units::duration,
 };
 
@@ -34,7 +34,7 @@ const MAX_CLOCK_SKEW_MS: i64 = 2_000;
 #[derive(Clone, Debug, Default)]
 pub struct Diagnosis {
     /// Most severe first.
-    pub problems: Vec<Symptom>,
+    pub problems: Vec<Problem>,
     pub checks: Vec<Check>,
     /// For each cluster that has no quorum.
     pub recoveries: Vec<Advice>,
@@ -69,14 +69,18 @@ pub fn diagnose(
     ca: Option<&Authority>,
 ) -> Diagnosis {
     let state = &ClusterState::new(desired, observed);
-    let mut problems: Vec<Symptom> = ca.into_iter().flat_map(ca_problems).collect();
+    let mut problems: Vec<Problem> = ca.into_iter().flat_map(ca_problems).collect();
     let mut dependents = dependents.to_vec();
     if are_needed(state) {
         dependents.iter_mut().for_each(summarize_drift);
     }
     let is_ca_down = ca.is_some_and(|ca| ca.health > Health::Warning);
     problems.extend(Cluster::new(desired, observed, &dependents).problems.into_iter().map(|one| {
-        if is_ca_down && one.kind == Kind::CaUnreachable { one.without_remedy() } else { one }
+        if is_ca_down && one.kind == ProblemKind::CaUnreachable {
+            one.without_remedy()
+        } else {
+            one
+        }
     }));
     problems
         .extend(hosts(desired, observed).flat_map(|(key, host)| unit_failure(desired, key, host)));
@@ -85,7 +89,7 @@ pub fn diagnose(
         problems.extend(state.nodes().filter_map(|key| stalled_member(state, key)));
     }
     problems.extend(
-        blocked.iter().map(|text| Symptom::new(Kind::NetworkBlocked, text).without_remedy()),
+        blocked.iter().map(|text| Problem::new(ProblemKind::NetworkBlocked, text).without_remedy()),
     );
     problems
         .extend(hosts(desired, observed).filter_map(|(key, host)| slow_disk(desired, key, host)));
@@ -149,13 +153,19 @@ fn checks(state: &ClusterState<'_>, ca: Option<&Authority>) -> Vec<Check> {
     ]
 }
 
-fn no_schedule(desired: &Desired, observed: &Observed) -> Symptom {
+fn no_schedule(desired: &Desired, observed: &Observed) -> Problem {
     if hosts(desired, observed).next().is_some() {
-        return Symptom::new(Kind::NoBackupSchedule, "the cluster has no enabled backup schedule");
+        return Problem::new(
+            ProblemKind::NoBackupSchedule,
+            "the cluster has no enabled backup schedule",
+        );
     }
     let command = recover_command(&desired.name, None);
-    Symptom::new(Kind::BackupsUnknown, "the backups are unknown, because the hosts are unreachable")
-        .action(Action::Run(command))
+    Problem::new(
+        ProblemKind::BackupsUnknown,
+        "the backups are unknown, because the hosts are unreachable",
+    )
+    .action(Action::Run(command))
 }
 
 fn inspect(desired: &Desired, key: &NodeKey, command: impl Into<String>) -> Action {
@@ -171,15 +181,15 @@ fn hosts<'a>(
 }
 
 /// One finding for each relevant journal line of a failed member. The last one has the action.
-fn unit_failure(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<Symptom> {
+fn unit_failure(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<Problem> {
     let unit = names::unit(&desired.name, key);
     let log = host.units.get(&unit).map_or("", |unit| &unit.reason);
     let node = desired.label(key);
     let finding = |line| {
-        Symptom::new(Kind::MemberUnhealthy, format!("{node}: {unit} logged: {line}"))
+        Problem::new(ProblemKind::MemberUnhealthy, format!("{node}: {unit} logged: {line}"))
             .without_remedy()
     };
-    let mut findings: Vec<Symptom> = log.lines().map(finding).collect();
+    let mut findings: Vec<Problem> = log.lines().map(finding).collect();
     if let Some(last) = findings.last_mut() {
         let journal = format!("journalctl -u {unit} -n 50 --no-pager");
         last.action = Some(inspect(desired, key, journal));
@@ -187,14 +197,14 @@ fn unit_failure(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<Sympt
     findings
 }
 
-fn slow_disk(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Symptom> {
+fn slow_disk(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Problem> {
     let fsync_ms = host.etcd.as_ref()?.disk_ms?;
     (fsync_ms >= SLOW_FSYNC_MS).then(|| {
         let sentence = format!(
             "{}: WAL fsync takes up to {fsync_ms} ms; etcd recommends less than 10 ms",
             desired.label(key)
         );
-        Symptom::new(Kind::SlowDisk, sentence).action(inspect(
+        Problem::new(ProblemKind::SlowDisk, sentence).action(inspect(
             desired,
             key,
             "cat /proc/pressure/io",
@@ -204,7 +214,7 @@ fn slow_disk(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Sympt
 
 /// A member that answers and connects to a healthy peer, and still has no quorum. Small packets
 /// pass, and larger ones such as a TLS handshake may not.
-fn stalled_member(state: &ClusterState<'_>, key: &NodeKey) -> Option<Symptom> {
+fn stalled_member(state: &ClusterState<'_>, key: &NodeKey) -> Option<Problem> {
     let desired = state.desired;
     let host = state.host(key)?;
     let mut peers = state.healthy_nodes().map(|peer| &desired.nodes[peer].advertise);
@@ -218,12 +228,12 @@ fn stalled_member(state: &ClusterState<'_>, key: &NodeKey) -> Option<Symptom> {
             desired.label(key)
         );
         let action = inspect(desired, key, format!("tracepath -n {}", quote(peer)));
-        Symptom::new(Kind::NetworkBlocked, sentence).action(action)
+        Problem::new(ProblemKind::NetworkBlocked, sentence).action(action)
     })
 }
 
 /// They are warnings here, because the cluster serves without its CA.
-fn ca_problems(ca: &Authority) -> impl Iterator<Item = Symptom> {
+fn ca_problems(ca: &Authority) -> impl Iterator<Item = Problem> {
     ca.problems.iter().map(|problem| {
         let mut problem = problem.prefixed(&format!("CA {}", ca.name));
         problem.health = Health::Warning;
@@ -231,7 +241,7 @@ fn ca_problems(ca: &Authority) -> impl Iterator<Item = Symptom> {
     })
 }
 
-fn clock_skew(desired: &Desired, observed: &Observed) -> Option<Symptom> {
+fn clock_skew(desired: &Desired, observed: &Observed) -> Option<Problem> {
     let by_clock = |(_, host): &(&NodeKey, &HostFacts)| host.now_ms;
     let (_, behind) = hosts(desired, observed).min_by_key(by_clock)?;
     let (key, ahead) = hosts(desired, observed).max_by_key(by_clock)?;
@@ -242,7 +252,7 @@ fn clock_skew(desired: &Desired, observed: &Observed) -> Option<Symptom> {
             duration(skew_ms),
             desired.label(key)
         );
-        Symptom::new(Kind::ClockSkew, sentence).action(inspect(
+        Problem::new(ProblemKind::ClockSkew, sentence).action(inspect(
             desired,
             key,
             "timedatectl timesync-status",
@@ -250,7 +260,7 @@ fn clock_skew(desired: &Desired, observed: &Observed) -> Option<Symptom> {
     })
 }
 
-fn vulnerable_version(desired: &Desired) -> Option<Symptom> {
+fn vulnerable_version(desired: &Desired) -> Option<Problem> {
     let line = version::line(&desired.version)?;
     (desired.version.patch < line.floor).then(|| {
         let sentence = format!(
@@ -258,7 +268,7 @@ fn vulnerable_version(desired: &Desired) -> Option<Symptom> {
             desired.version,
             line.newest_version()
         );
-        Symptom::new(Kind::VulnerableVersion, sentence).without_remedy()
+        Problem::new(ProblemKind::VulnerableVersion, sentence).without_remedy()
     })
 }
 

@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::{authority::Authority, cluster::Cluster, talos::TalosCluster, timestamp::Timestamp};
-use crate::symptom::{Health, Kind, Symptom, worst};
+use crate::problem::{Health, Problem, ProblemKind, worst};
 
 /// A complete status report.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -19,7 +19,7 @@ pub struct Fleet {
     /// Those with a backup schedule, sorted by name.
     pub talos_clusters: Vec<TalosCluster>,
     /// Problems that belong to no listed cluster or CA, such as an unreachable host.
-    pub problems: Vec<Symptom>,
+    pub problems: Vec<Problem>,
 }
 
 impl Fleet {
@@ -28,7 +28,7 @@ impl Fleet {
         seen_at: Timestamp,
         mut clusters: Vec<Cluster>,
         mut authorities: Vec<Authority>,
-        problems: Vec<Symptom>,
+        problems: Vec<Problem>,
     ) -> Self {
         clusters.sort_by(|one, other| (&one.name, &one.id).cmp(&(&other.name, &other.id)));
         authorities.sort_by(|one, other| (&one.name, &one.id).cmp(&(&other.name, &other.id)));
@@ -47,7 +47,7 @@ impl Fleet {
     }
 
     /// The worst known fact. Only an outage is worse than being one failure away from one.
-    pub fn headline(&self) -> Option<Symptom> {
+    pub fn headline(&self) -> Option<Problem> {
         let worst = self.all_problems().into_iter().next();
         let is_critical = self.health == Health::Critical;
         let exposed = self.clusters.iter().filter(|cluster| {
@@ -66,20 +66,22 @@ impl Fleet {
             ),
             ref several => format!("{} clusters tolerate no further failure", several.len()),
         };
-        let is_drained = exposed[0].problems.iter().any(|problem| problem.kind == Kind::Drained);
-        let symptom =
-            Symptom::new(if is_drained { Kind::Drained } else { Kind::MemberUnhealthy }, sentence);
-        let unreachable_ca = self
-            .authorities
-            .iter()
-            .find(|ca| ca.problems.iter().any(|problem| problem.kind == Kind::HostsUnreachable));
+        let is_drained =
+            exposed[0].problems.iter().any(|problem| problem.kind == ProblemKind::Drained);
+        let problem = Problem::new(
+            if is_drained { ProblemKind::Drained } else { ProblemKind::MemberUnhealthy },
+            sentence,
+        );
+        let unreachable_ca = self.authorities.iter().find(|ca| {
+            ca.problems.iter().any(|problem| problem.kind == ProblemKind::HostsUnreachable)
+        });
         let first = unreachable_ca.map(|ca| format!(" Before that, recover CA {}.", ca.name));
-        let remedy = symptom.remedy().to_owned() + &first.unwrap_or_default();
-        Some(symptom.hint(remedy))
+        let remedy = problem.remedy().to_owned() + &first.unwrap_or_default();
+        Some(problem.hint(remedy))
     }
 
     /// Every problem in the report, most severe first, prefixed with the name of its cluster or CA.
-    pub fn all_problems(&self) -> Vec<Symptom> {
+    pub fn all_problems(&self) -> Vec<Problem> {
         let of_clusters = self.clusters.iter().flat_map(|cluster| {
             let problems = cluster.problems.iter();
             problems.map(move |problem| problem.prefixed(&cluster.name))
@@ -93,7 +95,7 @@ impl Fleet {
             cluster.problems.iter().map(|problem| problem.prefixed(&cluster.name))
         });
         let all = of_clusters.chain(of_authorities).chain(of_talos);
-        let mut all: Vec<Symptom> = all.chain(self.problems.iter().cloned()).collect();
+        let mut all: Vec<Problem> = all.chain(self.problems.iter().cloned()).collect();
         // The sort is stable, so the problems of one cluster stay together.
         all.sort_by_key(|problem| std::cmp::Reverse(problem.health));
         all
@@ -109,7 +111,7 @@ mod tests {
 
     use crate::{
         etcd_status::fixture::{cluster, fleet},
-        symptom::{Kind, Symptom},
+        problem::{Problem, ProblemKind},
     };
 
     fn collect_keys(value: &Value, prefix: &str, keys: &mut BTreeSet<String>) {
@@ -126,7 +128,7 @@ mod tests {
     #[test]
     fn json_keys_match_the_golden_file() {
         let mut fleet = fleet(vec![cluster(|_| {})]);
-        let problem = Symptom::new(Kind::Drift, "a problem");
+        let problem = Problem::new(ProblemKind::Drift, "a problem");
         fleet.clusters[0].problems.push(problem.clone());
         fleet.authorities[0].problems.push(problem.clone());
         fleet.talos_clusters.push(super::TalosCluster::new("luna", &[]));

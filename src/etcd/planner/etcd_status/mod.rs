@@ -14,7 +14,7 @@ mod fleet;
 mod talos;
 mod timestamp;
 
-pub use crate::symptom::{Action, Health, Kind, Symptom};
+pub use crate::problem::{Action, Health, Problem, ProblemKind};
 pub use authority::{Authority, Standby};
 pub use backups::{BackupListing, BackupRun, RecoveryWindow, StoredBackup};
 pub use cluster::{Cluster, Expiry, Member};

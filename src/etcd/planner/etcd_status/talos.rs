@@ -6,7 +6,7 @@ use super::{
     dependent::{Backup, Check, Dependent},
     diagnosis::Diagnosis,
 };
-use crate::symptom::{Health, Symptom, worst};
+use crate::problem::{Health, Problem, worst};
 
 /// The backups of a Talos cluster.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -15,7 +15,7 @@ pub struct TalosCluster {
     /// That of its schedules, not of its members.
     pub health: Health,
     pub backups: Vec<Backup>,
-    pub problems: Vec<Symptom>,
+    pub problems: Vec<Problem>,
     #[serde(skip)]
     checks: Vec<Check>,
 }

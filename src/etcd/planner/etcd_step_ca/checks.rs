@@ -3,8 +3,8 @@
 use model::{Diagnostics, Severity};
 
 use super::{
-    admission::admit, change, desired::View, former_host, machine::check_machines, origin_checks,
-    render::file as unit_file, root::other_root, symptoms::warnings, takeover,
+    admission::admit, change, desired::View, diagnose::warnings, former_host,
+    machine::check_machines, origin_checks, render::file as unit_file, root::other_root, takeover,
 };
 use crate::{
     config::common::Common,

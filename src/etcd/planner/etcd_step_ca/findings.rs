@@ -256,9 +256,9 @@ fn intermediate(
 ) -> Option<Finding> {
     let node = key.clone();
     if let Some(signed) = desired.origin.intermediate() {
-        let is_other = host.ca.as_ref()?.intermediate_fingerprint != signed.fingerprint;
+        let differs_from = host.ca.as_ref()?.intermediate_fingerprint != signed.fingerprint;
         let sentence = "the intermediate is not the one in signed_chain".to_owned();
-        return is_other.then(|| drift(sentence, Step::InstallIntermediate { node }));
+        return differs_from.then(|| drift(sentence, Step::InstallIntermediate { node }));
     }
     let sentence =
         "the intermediate expires before the longest-lived certificates that it can issue";

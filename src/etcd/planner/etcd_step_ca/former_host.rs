@@ -115,7 +115,7 @@ mod tests {
         let (mut desired, [mut first, mut second]) = (read(&moved), pair_hosts());
         change(&mut desired, &mut first, &mut second);
         let known = pair(bare(), second.clone());
-        let view = View::of(desired.succeeding(&before), pair(first, second));
+        let view = View::of(desired.with_previous(&before), pair(first, second));
         View { before: Some(before), known, ..view }
     }
 

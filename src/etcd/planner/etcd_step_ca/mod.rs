@@ -7,6 +7,7 @@ mod checks;
 mod config;
 mod copies;
 mod desired;
+mod diagnose;
 mod findings;
 #[cfg(test)]
 pub(crate) mod fixture;
@@ -23,7 +24,6 @@ mod root;
 mod run;
 mod step;
 pub mod sudo;
-mod symptoms;
 mod takeover;
 
 pub use config::Config;

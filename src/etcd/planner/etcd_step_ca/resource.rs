@@ -8,13 +8,14 @@ use super::{
     checks::CHECKS,
     config::Config,
     desired::{Desired, View},
+    diagnose,
     findings::findings,
     machine, names,
     origin_checks::Answers,
     plan::{announce_standby, plan},
     root::other_root,
     step::Step,
-    symptoms, takeover,
+    takeover,
 };
 use crate::{
     config::node::Node,
@@ -32,8 +33,8 @@ use crate::{
         observed::Observed,
     },
     pki::issuer::root_path,
+    problem::Problem,
     release::version,
-    symptom::Symptom,
 };
 
 impl OnHosts for Desired {
@@ -67,7 +68,7 @@ impl OnHosts for Desired {
         Self { id, ..self.clone() }
     }
 
-    fn succeeding(self, before: &Self) -> Self {
+    fn with_previous(self, before: &Self) -> Self {
         Self { former_active: Some(before.active.clone()), ..self }
     }
 
@@ -182,15 +183,15 @@ impl OnHosts for Desired {
     }
 
     fn impact(&self, key: &NodeKey, observed: &Observed) -> Option<Impact> {
-        Some(symptoms::impact(self, key, observed))
+        Some(diagnose::impact(self, key, observed))
     }
 
-    fn rated_drift(&self, observed: &Observed) -> Vec<Symptom> {
-        symptoms::rated_drift(self, observed)
+    fn rated_drift(&self, observed: &Observed) -> Vec<Problem> {
+        diagnose::rated_drift(self, observed)
     }
 
-    fn symptoms(&self, observed: &Observed) -> Vec<Symptom> {
-        symptoms::find(self, observed)
+    fn problems(&self, observed: &Observed) -> Vec<Problem> {
+        diagnose::find(self, observed)
     }
 
     fn status(&self, observed: &Observed) -> String {
@@ -202,7 +203,7 @@ impl OnHosts for Desired {
             None => format!("{label} was not observed"),
             // The reason changes from run to run, and the refresh reports it in a warning.
             Some(Fact::Unknown(_)) => {
-                format!("{label} is unreachable{}", symptoms::successor(self, observed))
+                format!("{label} is unreachable{}", diagnose::successor(self, observed))
             }
             Some(Fact::Known(host)) => match &host.ca {
                 Some(ca) if host.owner.is_some() && !ca.lost.is_empty() => format!(

@@ -4,7 +4,7 @@ use model::{Diagnostics, Path};
 
 use crate::{
     observation::facts::HostFacts,
-    symptom::{Kind, Symptom},
+    problem::{Problem, ProblemKind},
 };
 
 /// Where binaries are installed, and the bytes needed for two etcd versions, step-ca and step.
@@ -24,10 +24,10 @@ pub const LOW_SPACE_PERCENT: u64 = 10;
 
 /// The observed file systems that are too full for a member to run, and those with its `data` that
 /// soon may be.
-pub(crate) fn symptom(name: &str, host: &HostFacts, data: &[&str]) -> Option<Symptom> {
+pub(crate) fn problem(name: &str, host: &HostFacts, data: &[&str]) -> Option<Problem> {
     let has_data = |path: &str| data.contains(&path);
-    let symptom = |state, cause| {
-        Symptom::new(Kind::DiskFull, format!("a disk of {name} is {state}")).detail(format!(
+    let problem = |state, cause| {
+        Problem::new(ProblemKind::DiskFull, format!("a disk of {name} is {state}")).detail(format!(
             "{cause}. A member exits when it cannot write, and an apply cannot repair that."
         ))
     };
@@ -35,7 +35,7 @@ pub(crate) fn symptom(name: &str, host: &HostFacts, data: &[&str]) -> Option<Sym
         host.space.iter().partition(|(_, space)| space.read_only);
     if let Some((path, _)) = read_only.iter().find(|(path, _)| has_data(path)) {
         let hint = "Check `dmesg` for I/O errors, and repair or replace the disk.";
-        return Some(symptom("read-only", format!("It holds {path}")).hint(hint));
+        return Some(problem("read-only", format!("It holds {path}")).hint(hint));
     }
     low.retain(|(path, space)| {
         let reserve = LOW_SPACE_BYTES.min(space.total_bytes / 100 * LOW_SPACE_PERCENT);
@@ -44,7 +44,7 @@ pub(crate) fn symptom(name: &str, host: &HostFacts, data: &[&str]) -> Option<Sym
     let least = low.iter().map(|(_, space)| space.free_bytes).min()?;
     let free = low.iter().map(|(path, space)| format!("{} MiB in {path}", space.free_bytes >> 20));
     let state = if least < WAL_SEGMENT_BYTES { "full" } else { "nearly full" };
-    Some(symptom(state, format!("Free space: {}", free.collect::<Vec<_>>().join(", "))))
+    Some(problem(state, format!("Free space: {}", free.collect::<Vec<_>>().join(", "))))
 }
 
 /// Collects the problems of the observed file systems.
@@ -131,7 +131,7 @@ mod tests {
             space: [("/opt", 1 << 30), ("/data", 2 << 20)].map(space).into(),
             ..HostFacts::default()
         };
-        let full = symptom("db1", &host, &[]).expect("a problem");
+        let full = problem("db1", &host, &[]).expect("a problem");
         assert_eq!(full.sentence, "a disk of db1 is full");
         assert!(full.advice()[0].starts_with("Free space: 2 MiB in /data. "));
     }
@@ -143,7 +143,7 @@ mod tests {
             let space = SpaceFact { free_bytes, total_bytes, read_only, ..SpaceFact::default() };
             let host =
                 HostFacts { space: [("/data".to_owned(), space)].into(), ..HostFacts::default() };
-            symptom("db1", &host, &["/data"]).map(|symptom| symptom.sentence)
+            problem("db1", &host, &["/data"]).map(|problem| problem.sentence)
         };
         assert_eq!(state(900, 10, false).as_deref(), Some("a disk of db1 is nearly full"));
         assert_eq!(state(9000, 10, true).as_deref(), Some("a disk of db1 is read-only"));

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, fmt::Write as _};
 use crate::{
     host::rendered_file::unit_path,
     observation::facts::{FileFact, HostFacts, Override, UnitFact},
-    symptom::{Kind, Symptom},
+    problem::{Problem, ProblemKind},
 };
 
 /// Drop-in directories that apply to all units of a type. Distributions use them.
@@ -47,7 +47,7 @@ pub(crate) fn because(unit: Option<&UnitFact>) -> String {
 }
 
 /// One problem for each of the resource's units that a drop-in overrides. `name` is the host's.
-pub(crate) fn symptoms(name: &str, host: &HostFacts) -> Vec<Symptom> {
+pub(crate) fn problems(name: &str, host: &HostFacts) -> Vec<Problem> {
     let mut causes = BTreeMap::<&String, String>::new();
     for Override { unit, path, settings } in &host.overrides {
         let _ = write!(causes.entry(unit).or_default(), "{path} changes {}. ", settings.join(", "));
@@ -61,8 +61,8 @@ pub(crate) fn symptoms(name: &str, host: &HostFacts) -> Vec<Symptom> {
             causes.insert(unit, cause);
         }
     }
-    let symptom = |(unit, cause)| {
-        Symptom::new(Kind::DropIn, format!("a drop-in overrides {unit} on {name}"))
+    let problem = |(unit, cause)| {
+        Problem::new(ProblemKind::DropIn, format!("a drop-in overrides {unit} on {name}"))
             .detail(format!(
                 "{cause}The provider does not manage drop-ins, so no apply will remove it."
             ))
@@ -75,11 +75,11 @@ pub(crate) fn symptoms(name: &str, host: &HostFacts) -> Vec<Symptom> {
         own(fact).into_iter().filter(|path| fact.deleted_drop_ins.iter().any(|gone| gone == path))
     });
     let deleted = deleted.map(|path| {
-        Symptom::new(Kind::DropIn, format!("systemd on {name} still applies {path}"))
+        Problem::new(ProblemKind::DropIn, format!("systemd on {name} still applies {path}"))
             .detail("The drop-in was deleted, and systemd has not been reloaded since.")
             .hint(format!("Run `systemctl daemon-reload` on {name}."))
     });
-    causes.into_iter().map(symptom).chain(deleted).collect()
+    causes.into_iter().map(problem).chain(deleted).collect()
 }
 
 #[cfg(test)]

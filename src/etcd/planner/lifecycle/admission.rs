@@ -30,8 +30,8 @@ pub(crate) fn admit<D: OnHosts>(view: &View<D>, diagnostics: &mut Diagnostics) {
             }
         };
         check_host(&node.host, host, &place, diagnostics);
-        let is_other = |id: &str| Some(id) != view.own_id();
-        if host.owner.as_ref().is_some_and(|owner| is_other(&owner.id)) {
+        let differs_from = |id: &str| Some(id) != view.own_id();
+        if host.owner.as_ref().is_some_and(|owner| differs_from(&owner.id)) {
             refuse_existing(desired, &node.host, diagnostics);
         }
         unmanaged::check_units(&node.host, host, |_| true, &place, diagnostics);

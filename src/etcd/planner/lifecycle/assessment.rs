@@ -1,8 +1,8 @@
 //! The plan of a creation or an update: its steps, consent, problems and unknown values.
 //!
-//! A plan needs facts that no refresh has, but the planner does no I/O. So [`Update::course`]
+//! A plan needs facts that no refresh has, but the planner does no I/O. So [`Update::mode`]
 //! returns what to observe, the provider adds its observations to the view in it, and
-//! [`Update::assess`] decides. For example, a change that adds node 4 takes [`Course::InPlace`],
+//! [`Update::assess`] decides. For example, a change that adds node 4 takes [`UpdateMode::InPlace`],
 //! the provider probes that host, and the assessment announces the steps that join it.
 
 use model::{Attr, AttributeName, Diagnostic, Diagnostics, Path};
@@ -42,7 +42,7 @@ pub struct Update<D: OnHosts> {
 
 /// How an update proceeds, which determines what its plan observes.
 #[derive(Clone, Debug)]
-pub enum Course<D: OnHosts> {
+pub enum UpdateMode<D: OnHosts> {
     /// Its steps depend on these unknown attributes, so nothing is observed.
     Unknown(Vec<AttributeName>),
     /// All machines are lost, and the resource is created again under its ID.
@@ -111,25 +111,25 @@ impl<D: OnHosts> Creation<D> {
 
 impl<D: OnHosts> Update<D> {
     /// What to observe.
-    pub fn course(&self) -> Course<D> {
+    pub fn mode(&self) -> UpdateMode<D> {
         let (desired, known) = match &self.desired {
             Ok(desired) => (desired, &self.machines.known),
-            Err(unknown) => return Course::Unknown(unknown.clone()),
+            Err(unknown) => return UpdateMode::Unknown(unknown.clone()),
         };
         let recreated = |before: &D| before.recreated(desired, known, Stage::PlanChange);
         if let Some(desired) = self.before.as_ref().and_then(recreated) {
-            return Course::Recreation(Box::new(Creation::of(desired)));
+            return UpdateMode::Recreation(Box::new(Creation::of(desired)));
         }
         let mut observed = self.refreshed.clone();
         observed.hosts.extend(self.machines.probed.hosts.clone());
         let forgets_unreachable = self.configured.forget_unreachable.is_true();
-        Course::InPlace(Box::new(View {
+        UpdateMode::InPlace(Box::new(View {
             before: self.before.clone(),
             known: known.clone(),
             connection_changed: !self.machines.probed.hosts.is_empty(),
             // Core also plans an update before a destroy, which can succeed only with this setting.
             stores_settings_only: self.stores_settings || forgets_unreachable,
-            ..View::of(self.before.iter().fold(desired.clone(), D::succeeding), observed)
+            ..View::of(self.before.iter().fold(desired.clone(), D::with_previous), observed)
         }))
     }
 
@@ -137,7 +137,7 @@ impl<D: OnHosts> Update<D> {
     /// `problems` are those of the validation and the observations.
     pub fn assess(
         &self,
-        course: &Course<D>,
+        mode: &UpdateMode<D>,
         differs: bool,
         mut diagnostics: Diagnostics,
     ) -> Assessment {
@@ -148,18 +148,18 @@ impl<D: OnHosts> Update<D> {
             let refusal = before.check_machine_loss(&uncertain, &self.refreshed);
             diagnostics.extend(name_unknown(refusal, &nodes.unknown_identities(prior)));
         }
-        match course {
-            Course::Unknown(unknown) => {
+        match mode {
+            UpdateMode::Unknown(unknown) => {
                 if !diagnostics.has_errors() && !unknown.is_empty() {
                     diagnostics.push(unannounced::<D>(&self.prior.name.or_default(), unknown));
                 }
                 Assessment { are_steps_open: true, ..Assessment::without_steps(diagnostics) }
             }
-            Course::Recreation(creation) => {
+            UpdateMode::Recreation(creation) => {
                 diagnostics.push(previous_hosts(&creation.configured));
                 creation.assess(diagnostics)
             }
-            Course::InPlace(view) => self.assess_in_place(view, differs, diagnostics),
+            UpdateMode::InPlace(view) => self.assess_in_place(view, differs, diagnostics),
         }
     }
 
@@ -208,7 +208,7 @@ impl<D: OnHosts> Update<D> {
         let is_status_unknown = steps.is_some()
             || view.connection_changed
             || view.has_new_machine()
-            || view.before.as_ref().is_some_and(|before| before.is_other(&view.desired))
+            || view.before.as_ref().is_some_and(|before| before.differs_from(&view.desired))
             || (self.stores_settings && follows.status.as_deref() != Some("ready"));
         if is_status_unknown || are_steps_open || differs {
             for reason in forecast.blocked {
@@ -276,7 +276,7 @@ mod tests {
     fn assessed(edit: impl FnOnce(&mut Update<Desired>)) -> Assessment {
         let mut update = Update::unchanged(desired(3), observed(&desired(3)));
         edit(&mut update);
-        update.assess(&update.course(), true, Diagnostics::new())
+        update.assess(&update.mode(), true, Diagnostics::new())
     }
 
     fn summaries(found: &Assessment) -> Vec<&str> {

@@ -9,7 +9,7 @@ use crate::{
     config::node::NodeConfig,
     lifecycle::on_hosts::OnHosts,
     observation::observed::Observed,
-    symptom::{Kind, Symptom},
+    problem::{Problem, ProblemKind},
 };
 
 /// step-ca backdates certificates by a minute. Two hosts within this limit are less than a minute
@@ -23,22 +23,22 @@ pub fn warn<D: OnHosts>(
     observed: &Observed,
     period_ms: &RangeInclusive<i64>,
 ) -> Diagnostics {
-    desired.warnings(symptoms(desired, observed, period_ms))
+    desired.warnings(problems(desired, observed, period_ms))
 }
 
-pub(super) fn symptoms<D: OnHosts>(
+pub(super) fn problems<D: OnHosts>(
     desired: &D,
     observed: &Observed,
     period_ms: &RangeInclusive<i64>,
-) -> Vec<Symptom> {
+) -> Vec<Problem> {
     let of_node = |key| {
         let host = observed.host(key).filter(|host| host.now_ms != 0)?;
         let (node, skew) = (desired.label(key), skew(host.now_ms, period_ms)?);
         let text = format!("clock of {node} is {skew} this machine's");
         // Without the resource's name, so that Core folds the warnings about one host.
-        let symptom =
-            Symptom::new(Kind::ClockSkew, format!("the {text}")).summary(format!("The {text}"));
-        Some(symptom.at(NodeConfig::path(key.as_str(), NodeConfig::HOST)).detail(
+        let problem = Problem::new(ProblemKind::ClockSkew, format!("the {text}"))
+            .summary(format!("The {text}"));
+        Some(problem.at(NodeConfig::path(key.as_str(), NodeConfig::HOST)).detail(
             "A host that is more than a minute behind its CA rejects new certificates as not \
              valid yet, so issuing and renewing them fails. Amazon S3 rejects requests from a \
              clock that is 15 minutes off.",

@@ -19,7 +19,7 @@
 //!
 //! An empty machine under an unchanged `host` is `Rebuilt` if the configuration announces it with
 //! another `machine` or `host_key`. Its member is removed, and rejoins with a new ID. Without that
-//! announcement, its new SSH host key fails the plan. [`Meaning`] has the table for the settings.
+//! announcement, its new SSH host key fails the plan. [`NodeChange`] has the table for the settings.
 //!
 //! Core replaces machines before it updates the resources on them. So if `host` or `machine` is
 //! known only after apply, the plan assumes that the machine will be destroyed. It is refused if a
@@ -32,7 +32,7 @@ use crate::{
     consent::Consent,
     lifecycle::{
         leave,
-        meaning::Meaning,
+        machine_change::MachineChange,
         on_hosts::{OnHosts, View},
     },
     name::NodeKey,
@@ -97,16 +97,16 @@ pub struct NodeChange<'a> {
 
 impl NodeChange<'_> {
     /// What the change means, before any machine has been observed.
-    pub fn meaning(self) -> Meaning {
-        Meaning::of(self.was, self.now)
+    pub fn machine(self) -> MachineChange {
+        MachineChange::between(self.was, self.now)
     }
 
     /// Whether the facts of the refresh, `known`, may not be those of the node's machine.
     pub fn needs_probe(self, known: &Observed) -> bool {
         let (was, now) = (self.was, self.now);
         (&was.host, was.port, &was.ssh_profile) != (&now.host, now.port, &now.ssh_profile)
-            || self.meaning().is_replaced
-            || (self.meaning().is_announced && known.host(self.key).is_none())
+            || self.machine().is_replaced
+            || (self.machine().is_announced && known.host(self.key).is_none())
     }
 
     /// Whether the node was found under both hosts. Only a fresh observation of the previous one
@@ -128,7 +128,7 @@ impl NodeChange<'_> {
     ) -> NodeIdentity {
         let (key, keeps_host) = (self.key, self.was.host == self.now.host);
         match (NodeIdentity::of(key, probed), probed.host(key)) {
-            (NodeIdentity::New, _) if keeps_host && self.meaning().is_announced => {
+            (NodeIdentity::New, _) if keeps_host && self.machine().is_announced => {
                 NodeIdentity::Rebuilt
             }
             (NodeIdentity::Same, Some(host)) if !keeps_host => {

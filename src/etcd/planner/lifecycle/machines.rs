@@ -49,7 +49,7 @@ impl Machines {
                 self.known.replace_machine(key, fact.clone());
             }
             NodeIdentity::Same | NodeIdentity::Unknown
-                if change.meaning().is_replaced && was.host == now.host =>
+                if change.machine().is_replaced && was.host == now.host =>
             {
                 self.pending.push(key.clone());
             }

@@ -16,14 +16,14 @@ use crate::{
         check::Stage,
         creation::{forgotten, unfinished, warn_about_resumption},
         dead_host::Impact,
-        meaning::Meaning,
+        machine_change::MachineChange,
     },
     name::{Name, NodeKey},
     observation::{
         facts::{Fact, HostFacts},
         observed::Observed,
     },
-    symptom::Symptom,
+    problem::Problem,
 };
 
 /// The desired state of a resource on hosts, and the decisions that are derived from it.
@@ -65,7 +65,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
 
     /// Adds what a change needs to know about the previous configuration.
     #[must_use]
-    fn succeeding(self, _before: &Self) -> Self {
+    fn with_previous(self, _before: &Self) -> Self {
         self
     }
 
@@ -73,7 +73,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     /// their locks. By default, a repair does without any host that is down.
     fn lost(&self, before: &Self, observed: &Observed) -> Vec<NodeKey> {
         let down = self.nodes().keys().filter(|key| observed.host(key).is_none());
-        down.filter(|_| !before.is_other(self)).cloned().collect()
+        down.filter(|_| !before.differs_from(self)).cloned().collect()
     }
 
     /// What it means that the host of this node is unreachable.
@@ -129,7 +129,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     fn settings(&self) -> Self;
 
     /// Whether the other configuration changes anything on the hosts.
-    fn is_other(&self, desired: &Self) -> bool {
+    fn differs_from(&self, desired: &Self) -> bool {
         self.settings() != desired.settings()
     }
 
@@ -156,15 +156,15 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     }
 
     /// The drift as problems, and whatever `status` reports that no drift explains.
-    fn rated_drift(&self, observed: &Observed) -> Vec<Symptom>;
+    fn rated_drift(&self, observed: &Observed) -> Vec<Problem>;
 
     /// The other problems on the observed hosts.
-    fn symptoms(&self, observed: &Observed) -> Vec<Symptom>;
+    fn problems(&self, observed: &Observed) -> Vec<Problem>;
 
     /// The plan's view of some of its problems.
-    fn warnings(&self, symptoms: impl IntoIterator<Item = Symptom>) -> Diagnostics {
+    fn warnings(&self, problems: impl IntoIterator<Item = Problem>) -> Diagnostics {
         let subject = titled::<Self>(self.name().as_str());
-        Diagnostics(symptoms.into_iter().filter_map(|symptom| symptom.warning(&subject)).collect())
+        Diagnostics(problems.into_iter().filter_map(|problem| problem.warning(&subject)).collect())
     }
 
     /// `ready`, or what is wrong.
@@ -183,7 +183,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     fn leaving(&self, desired: &Self) -> Vec<NodeKey> {
         let stays = |(key, node): &(&NodeKey, &Node)| {
             let now = desired.nodes().get(*key);
-            now.is_some_and(|now| Meaning::of_nodes(node, now).stays)
+            now.is_some_and(|now| MachineChange::between_nodes(node, now).keeps_host)
         };
         let leaving = self.nodes().iter().filter(|node| Self::MAY_LEAVE && !stays(node));
         leaving.map(|(key, _)| key.clone()).collect()
@@ -193,7 +193,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     fn joining(&self, before: &Self) -> BTreeSet<NodeKey> {
         let was_there = |(key, node): &(&NodeKey, &Node)| {
             let was = before.nodes().get(*key);
-            was.is_some_and(|was| Meaning::of_nodes(was, node).stays)
+            was.is_some_and(|was| MachineChange::between_nodes(was, node).keeps_host)
         };
         let joining = self.nodes().iter().filter(|node| !was_there(node));
         joining.map(|(key, _)| key.clone()).collect()
@@ -269,13 +269,13 @@ impl<D: OnHosts> View<D> {
         let mut previous = self.before.iter().flat_map(OnHosts::nodes);
         previous.any(|(key, old)| {
             let node = self.desired.nodes().get(key);
-            node.is_some_and(|new| Meaning::of_nodes(old, new).is_announced)
+            node.is_some_and(|new| MachineChange::between_nodes(old, new).is_announced)
         })
     }
 
     /// Whether the configuration is unchanged.
     pub fn is_repair(&self) -> bool {
-        self.before.as_ref().is_some_and(|before| !before.is_other(&self.desired))
+        self.before.as_ref().is_some_and(|before| !before.differs_from(&self.desired))
     }
 
     /// The ports that the resource has not used before, each with its attribute.

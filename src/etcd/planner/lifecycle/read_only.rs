@@ -22,7 +22,7 @@ use crate::{
         facts::{HostFacts, LoginFiles},
         observed::Observed,
     },
-    symptom::{Kind, Symptom},
+    problem::{Problem, ProblemKind},
 };
 
 const MODE: u32 = 0o440;
@@ -110,9 +110,9 @@ pub(super) fn step(prior: &Common, configured: &Common, has_drift: bool) -> Opti
 pub fn unknown<'a>(
     unreported: &BTreeMap<NodeKey, String>,
     host: impl Fn(&NodeKey) -> &'a str,
-) -> Option<Symptom> {
+) -> Option<Problem> {
     let causes = by_cause(unreported.iter().map(|(key, why)| (host(key), why)), |why| why);
     let (hosts, why) = causes.first()?;
     let sentence = format!("the read-only login could not observe {}: {why}", hosts.join(", "));
-    Some(Symptom::new(Kind::NotReported, sentence))
+    Some(Problem::new(ProblemKind::NotReported, sentence))
 }

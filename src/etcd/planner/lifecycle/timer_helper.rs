@@ -128,7 +128,7 @@ mod tests {
             version.clone_into(&mut host_mut(&mut facts, node).other_timer_helper);
         }
         change(&mut facts);
-        let view = View::of(before.clone().succeeding(&before), facts.clone());
+        let view = View::of(before.clone().with_previous(&before), facts.clone());
         View { before: Some(before), known: facts, ..view }
     }
 

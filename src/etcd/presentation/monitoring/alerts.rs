@@ -350,13 +350,13 @@ pub fn alerts() -> String {
 mod tests {
     use std::collections::BTreeSet;
 
-    use planner::symptom::{self, Kind};
+    use planner::problem::{self, ProblemKind};
 
     #[test]
     fn the_rules_are_those_that_the_problems_name() {
-        let named = Kind::ALL.iter().flat_map(|kind| match kind.definition().alert {
-            symptom::Alert::Rules(names) => names,
-            symptom::Alert::NoRule(_) => &[],
+        let named = ProblemKind::ALL.iter().flat_map(|kind| match kind.definition().alert {
+            problem::Alert::Rules(names) => names,
+            problem::Alert::NoRule(_) => &[],
         });
         let rules: BTreeSet<&str> = super::rules().map(|rule| rule.name).collect();
         assert_eq!(rules, named.copied().collect());

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use planner::symptom::{Alert, Definition, Kind, Place};
+use planner::problem::{Alert, Definition, Place, ProblemKind};
 
 const HEAD: &str = r#"---
 page_title: "Problems and alerts"
@@ -24,7 +24,7 @@ makes a plan non-empty. See [Monitor clusters](monitoring.md) for the commands a
 /// Renders the page.
 pub fn problems() -> String {
     let mut text = HEAD.to_owned();
-    for kind in Kind::ALL {
+    for kind in ProblemKind::ALL {
         let Definition { title, health, place, remedy, alert } = kind.definition();
         let place = match place {
             Place::Drift => "`drift`",

@@ -114,7 +114,7 @@ fn diagnosis_prints_the_commands_of_the_given_cli() {
         (Health::Warning, "a file was edited", None),
     ]
     .map(|(health, sentence, action)| {
-        action.into_iter().fold(problem(health, sentence), Symptom::action)
+        action.into_iter().fold(problem(health, sentence), Problem::action)
     });
     let checks = [("members", None), ("backups", Some("the listing failed".to_owned()))]
         .map(|(subject, obstacle)| Check { subject: subject.to_owned(), obstacle });

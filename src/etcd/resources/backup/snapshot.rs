@@ -175,7 +175,7 @@ pub(crate) async fn take_on_host(
         )
     })?;
     Ok(Taken {
-        location: format!("{} on {}", host::shown(&answer.path), hosts.target(node).host),
+        location: format!("{} on {}", host::sanitize(&answer.path), hosts.target(node).host),
         written: Written { name, manifest, lost: None },
     })
 }

@@ -3,7 +3,7 @@
 use planner::{
     config::shell::{quote, ssh_command},
     etcd_cluster::copies::recover_command,
-    symptom::worst,
+    problem::worst,
 };
 use presentation::terminal;
 use tf_plugin::Cli;

@@ -57,7 +57,7 @@ fn or_variable(attribute: &Attr<String>, variable: &str) -> Option<String> {
 
 /// Empty if the state has no name.
 pub(crate) fn read_state_name(config: &EtcdConfig) -> String {
-    host::shown(&or_variable(&config.state_name, "ETCD_STATE_NAME").unwrap_or_default())
+    host::sanitize(&or_variable(&config.state_name, "ETCD_STATE_NAME").unwrap_or_default())
 }
 
 /// Where archives come from.
@@ -96,7 +96,7 @@ pub(crate) fn read_archives(download: &Download, diagnostics: &mut Diagnostics) 
         Archives::trusting(&text).map_err(|line| {
             // An archive that was named by mistake has very long lines.
             let line: String = line.chars().take(200).collect();
-            let line = host::shown(&line);
+            let line = host::sanitize(&line);
             format!(
                 "\"{line}\" is not a valid line of a checksum file. Use the format of sha256sum: \
                  the SHA-256, then the file name."

@@ -6,7 +6,7 @@ use std::{
     sync::Mutex as Shared,
 };
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 
 use super::*;
 
@@ -87,7 +87,7 @@ fn server(files: Vec<(String, u16, Vec<u8>, usize)>) -> (String, Requests) {
                 body.len()
             );
             let body = if method == "HEAD" { &[] } else { &body[..body.len() - short] };
-            held(&noted).push(request.clone());
+            lock_ignoring_poison(&noted).push(request.clone());
             // Clients may disconnect at any time.
             let _ = stream.write_all(&[head.as_bytes(), body].concat());
         }
@@ -115,7 +115,7 @@ fn by_http(url: &str, cache: &Path) -> Downloads {
 }
 
 fn archive_requests(requests: &Requests) -> usize {
-    let requests = held(requests);
+    let requests = lock_ignoring_poison(requests);
     requests.iter().filter(|request| request.ends_with(ARCHIVE)).count()
 }
 
@@ -180,7 +180,7 @@ async fn a_plan_checks_availability_without_fetching() {
     let downloads = by_http(&url, cache.path());
     let offered = downloads.offers(&release(), Some(&expected())).await;
     offered.expect("it is there");
-    let requests = held(&requests).clone();
+    let requests = lock_ignoring_poison(&requests).clone();
     assert_eq!(requests, [format!("HEAD /etcd/v3.5.35/{ARCHIVE}")]);
 }
 
@@ -211,7 +211,7 @@ async fn a_known_checksum_overrides_the_mirrors_checksum_file() {
     let text = error.expect_err("a poisoned archive").to_string();
     assert!(text.contains(SHA256) && text.contains("the table"), "{text}");
     // No other source has its checksum, and an attacker on the network could replace both files.
-    let requests = || held(&requests).len();
+    let requests = || lock_ignoring_poison(&requests).len();
     let before = requests();
     for error in [
         downloads.archive(&release(), None).await.map(|_| ()),

@@ -30,8 +30,8 @@ use tf_plugin::provider::Change;
 use crate::{
     backup::{access, talos},
     on_hosts::{
-        Event, Hosted, Job, Kind, Read, RunResult, Steps, Target, check_joining, observe::probe,
-        run_steps,
+        Event, Hosted, Job, Read, ResourceType, RunResult, Steps, Target, check_joining,
+        observe::probe, run_steps,
     },
 };
 
@@ -39,7 +39,7 @@ pub(crate) struct EtcdBackupSchedule;
 
 impl Hosted for Config {}
 
-impl Kind for EtcdBackupSchedule {
+impl ResourceType for EtcdBackupSchedule {
     type Config = Config;
     type Desired = Desired;
 

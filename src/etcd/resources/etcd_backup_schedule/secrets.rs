@@ -112,7 +112,7 @@ async fn compare(
             let cause = format!(
                 "the value of {} in this run is not the one that {} has under the same \
                  secrets_version, so it was not written to {label}",
-                host::shown(&different.join(" and ")),
+                host::sanitize(&different.join(" and ")),
                 hosts.target(witness).host
             );
             let hint = "Apply again with the current secrets. If these are the right ones, \

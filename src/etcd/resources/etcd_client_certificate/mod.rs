@@ -27,7 +27,7 @@ use tf_plugin::provider::Change;
 use crate::{
     context::Context,
     on_hosts::{
-        Hosted, Job, Kind, Read, RunResult, Steps, Target, check_joining, import,
+        Hosted, Job, Read, ResourceType, RunResult, Steps, Target, check_joining, import,
         remove_from_hosts, run_steps,
     },
     pki::revocation,
@@ -39,7 +39,7 @@ pub(crate) struct EtcdClientCertificate;
 
 impl Hosted for Config {}
 
-impl Kind for EtcdClientCertificate {
+impl ResourceType for EtcdClientCertificate {
     type Config = Config;
     type Desired = Desired;
 

@@ -21,7 +21,7 @@ mod work;
 
 use std::{sync::Arc, time::Duration};
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use futures::future::BoxFuture;
 use host::proto::{ObserveRequest, RecordedCalls};
 use model::{Attr, Diagnostics};
@@ -47,7 +47,7 @@ use crate::{
     config::issuer_handle,
     context::Context,
     on_hosts::{
-        Event, Hosted, Job, Kind, OBSERVE_TIMEOUT, Observer, Read, RunResult, Target,
+        Event, Hosted, Job, OBSERVE_TIMEOUT, Observer, Read, ResourceType, RunResult, Target,
         leave_command, remove_from_hosts,
     },
     remote::facts::Facts,
@@ -71,7 +71,7 @@ impl Hosted for Config {
     }
 }
 
-impl Kind for EtcdCluster {
+impl ResourceType for EtcdCluster {
     type Config = Config;
     type Desired = Desired;
 
@@ -206,7 +206,7 @@ impl Kind for EtcdCluster {
     fn may_have_moved(target: &Target<Desired>) -> BoxFuture<'_, bool> {
         Box::pin(async move {
             let (answers, _) = Self::query_early(target, Stage::Read).await;
-            let has_moved = answers.show_move(&target.desired);
+            let has_moved = answers.may_have_moved(&target.desired);
             if has_moved {
                 target.hosts.context().in_state.note_move(&target.desired.id);
             }
@@ -267,7 +267,7 @@ impl Kind for EtcdCluster {
                 let (facts, _) = observe::all(hosts, job.desired, OBSERVE_TIMEOUT).await;
                 job.view.observed = Observed::of(facts).with_revoked(&job.view.observed.revoked());
             }
-            held(job.warnings).0.extend(moved);
+            lock_ignoring_poison(job.warnings).0.extend(moved);
             work::run(job, limits, None).await
         })
     }

@@ -64,10 +64,10 @@ pub(super) async fn query(
                 let sizes = answers(target, |key| observe::request(desired, key)).await;
                 view.answers.sizes = Some(sizes);
             }
-            Question::Places => {
+            Question::PortProbes => {
                 let mut places = answers(target, |key| observe::places(desired, key)).await;
                 peer_probe::add(hosts, desired, &mut places.hosts).await;
-                view.answers.places = Some(places);
+                view.answers.port_probes = Some(places);
             }
             Question::Disks => {
                 let (facts, _) = observe::all(hosts, desired, OBSERVE_TIMEOUT).await;
@@ -150,7 +150,7 @@ async fn query_leftovers(target: &Target<Desired>, view: &mut View) {
             (left.key.clone(), fact)
         })
     });
-    view.answers.left = join_all(queries).await.into_iter().collect();
+    view.answers.leftover_members = join_all(queries).await.into_iter().collect();
 }
 
 /// The responses of the hosts that are reachable.

@@ -116,7 +116,7 @@ pub(super) async fn query(
     diagnostics.push(
         Diagnostic::warning(
             format!("Cluster {name} will be restored from {}", found.name),
-            paragraphs.map(|text| host::shown(&text)).join("\n\n"),
+            paragraphs.map(|text| host::sanitize(&text)).join("\n\n"),
         )
         .at(place),
     );
@@ -128,7 +128,8 @@ pub(super) async fn query(
         None
     };
     let users = rules.map(|rules| rules.users_with_password());
-    let users = users.map(|users| users.iter().map(|user| host::shown(user)).collect::<Vec<_>>());
+    let users =
+        users.map(|users| users.iter().map(|user| host::sanitize(user)).collect::<Vec<_>>());
     diagnostics.0.extend(access.warn_of_logins(&view.desired, users.as_deref()));
     if stage != Stage::Creation && found.saved.lacks_rules() && view.desired.keeps_rules() {
         restored::note_lost_rules(hosts.context(), name);

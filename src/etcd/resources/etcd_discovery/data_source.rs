@@ -89,7 +89,7 @@ impl DataSource<Config> for EtcdDiscovery {
             let state = Config {
                 resources: inventory.managed.iter().map(resource).collect(),
                 configuration: inventory.configuration().into(),
-                others: others.map(|sentence| host::shown(&sentence)).collect(),
+                others: others.map(|sentence| host::sanitize(&sentence)).collect(),
                 problems: problems.map(|problem| problem.sentence.clone()).collect(),
                 ..config
             };

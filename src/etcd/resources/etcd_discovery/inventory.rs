@@ -11,7 +11,7 @@ use planner::{
     config::node::NodeConfig,
     etcd_cluster::Manifest,
     etcd_discovery::{UnmanagedMember, clusters, undiscovered_hosts},
-    etcd_status::Symptom,
+    etcd_status::Problem,
     host::debian_package::{PURGE_SCRIPT, SAFE_DATA_DIR},
     observation::facts::{EtcdFact, HostFacts},
 };
@@ -37,7 +37,7 @@ pub(crate) struct Inventory {
     /// The unmanaged CAs that can be taken over with their clusters.
     authorities: Authorities,
     /// The unreachable hosts.
-    pub(crate) problems: Vec<Symptom>,
+    pub(crate) problems: Vec<Problem>,
     /// Whether any host responded.
     pub(super) has_response: bool,
 }

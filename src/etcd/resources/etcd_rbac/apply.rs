@@ -3,7 +3,7 @@
 
 use std::{fmt, mem, sync::Mutex, time::Duration};
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use futures::future::BoxFuture;
 use model::{Diagnostic, Diagnostics};
 use planner::{
@@ -78,7 +78,7 @@ impl Work for Run<'_> {
             let read = self.members.read().await;
             let (node, observed) =
                 read.map_err(|error| self.failed("read users and roles", error))?;
-            let rounds = held(&self.progress).rounds;
+            let rounds = lock_ignoring_poison(&self.progress).rounds;
             let applied = match rounds {
                 0 => &self.baseline.applied,
                 _ => &self.desired.password_versions,
@@ -103,7 +103,7 @@ impl Work for Run<'_> {
                 self.check_version(first, &steps, &observed.cluster_version)?;
                 self.check(&differences).await.map_err(Failure::Permanent)?;
             }
-            let mut progress = held(&self.progress);
+            let mut progress = lock_ignoring_poison(&self.progress);
             progress.rules = observed.rules;
             progress.rounds += 1;
             progress.waves += 1;
@@ -156,7 +156,7 @@ impl Run<'_> {
             result = timeout(limit, executor::run(self, limits)) => result.ok(),
             _ = signal.wait_for(|is_stopped| *is_stopped) => None,
         };
-        let progress = mem::take(&mut *held(&self.progress));
+        let progress = mem::take(&mut *lock_ignoring_poison(&self.progress));
         let why = match result {
             Some(Ok(_)) => return Ok(progress.rules),
             _ if *stop.borrow() => "was cancelled".to_owned(),
@@ -176,7 +176,7 @@ impl Run<'_> {
             let summary = format!("{}: cannot {action}", self.config.what());
             return Failure::Permanent(error.diagnostic(summary).into());
         }
-        let mut progress = held(&self.progress);
+        let mut progress = lock_ignoring_poison(&self.progress);
         progress.rounds = 0;
         progress.last_failure =
             format!("Cannot {action}: {}\n", diagnostics::sentence(&error.line()));

@@ -32,7 +32,7 @@ use self::{
 use crate::{
     context::{Setup, Shared, known_archives},
     etcd_cluster::{EtcdCluster, migration::is_cutover_planned, restored::is_restored, unused},
-    on_hosts::{HostResource, Kind as _},
+    on_hosts::{HostResource, ResourceType as _},
 };
 
 const READY: &str = "ready";

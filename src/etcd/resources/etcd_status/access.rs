@@ -14,7 +14,7 @@ use host::{
 use model::Diagnostic;
 use planner::{
     config::node::NodeConfig,
-    etcd_status::{Kind, Symptom},
+    etcd_status::{Problem, ProblemKind},
 };
 use runtime::diagnostics::chain;
 
@@ -70,15 +70,15 @@ impl HostAccess {
     }
 
     /// One problem for each of `hosts` that failed in `results`.
-    pub(crate) fn unreachable(&self, hosts: &[NodeConfig], results: &HostResults) -> Vec<Symptom> {
+    pub(crate) fn unreachable(&self, hosts: &[NodeConfig], results: &HostResults) -> Vec<Problem> {
         let problem = |node: &NodeConfig| {
             let Unobserved { reason, is_unreported } =
                 self.reachable_target(node, results).err()?;
             Some(if is_unreported {
-                Symptom::new(Kind::NotReported, reason)
+                Problem::new(ProblemKind::NotReported, reason)
             } else {
-                Symptom::new(
-                    Kind::HostsUnreachable,
+                Problem::new(
+                    ProblemKind::HostsUnreachable,
                     format!("{} is unreachable: {reason}", node.host),
                 )
             })

@@ -6,7 +6,7 @@ use futures::future::BoxFuture;
 use model::{Attr, Diagnostics, List, Map, Model, Schema};
 use planner::{
     config::node::NodeConfig,
-    etcd_status::{Cluster, Symptom, Timestamp},
+    etcd_status::{Cluster, Problem, Timestamp},
 };
 use presentation::{
     html,
@@ -104,14 +104,14 @@ fn number(number: impl TryInto<i64>) -> Attr<i64> {
     number.try_into().unwrap_or(i64::MAX).into()
 }
 
-fn sentences(problems: &[Symptom]) -> List<String> {
-    let shown = |problem: &Symptom| host::shown(&problem.sentence);
+fn sentences(problems: &[Problem]) -> List<String> {
+    let shown = |problem: &Problem| host::sanitize(&problem.sentence);
     problems.iter().map(shown).collect()
 }
 
 impl ClusterStatus {
     fn new(cluster: &Cluster) -> Self {
-        let texts = |texts: &[String]| texts.iter().map(|text| host::shown(text)).collect();
+        let texts = |texts: &[String]| texts.iter().map(|text| host::sanitize(text)).collect();
         let time = |at: Option<Timestamp>| at.map(|at| at.to_string()).into();
         let backups = || cluster.backups.iter();
         let points = backups().filter_map(|backup| backup.recovery_point);

@@ -17,7 +17,7 @@ use crate::{
     etcd_client_certificate::EtcdClientCertificate,
     etcd_cluster::EtcdCluster,
     etcd_step_ca::EtcdStepCa,
-    on_hosts::{Kind, read_only::ExpectedLogin},
+    on_hosts::{ResourceType, read_only::ExpectedLogin},
 };
 
 /// How many facts are collected.
@@ -66,7 +66,10 @@ pub(crate) enum Desired {
     Client(Box<etcd_client_certificate::Desired>),
 }
 
-fn read_as<K: Kind>(values: &Value, wrap: fn(Box<K::Desired>) -> Desired) -> Option<Resource> {
+fn read_as<K: ResourceType>(
+    values: &Value,
+    wrap: fn(Box<K::Desired>) -> Desired,
+) -> Option<Resource> {
     // The provider block's checksums are not in the state, so binaries are not compared with them
     // here.
     let config = K::Config::of(values);

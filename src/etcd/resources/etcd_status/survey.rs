@@ -13,8 +13,8 @@ use planner::{
     etcd_backup_schedule::{self, ca_subject},
     etcd_cluster::{ClusterState, copies::are_needed},
     etcd_status::{
-        Authority, Cluster, Dependent, Diagnosis, Fleet, Kind, Symptom, TalosCluster, Timestamp,
-        advise, diagnose,
+        Authority, Cluster, Dependent, Diagnosis, Fleet, Problem, ProblemKind, TalosCluster,
+        Timestamp, advise, diagnose,
     },
     lifecycle::read_only,
     name::NodeKey,
@@ -43,9 +43,9 @@ pub(crate) struct Survey {
     resources: Vec<(Resource, Observed)>,
     /// Each with the ID of its cluster.
     dependents: Vec<(String, Dependent)>,
-    unreachable_hosts: Vec<Symptom>,
+    unreachable_hosts: Vec<Problem>,
     /// The only problem of each resource that the read-only login has not observed, by its index.
-    unknown: BTreeMap<usize, Symptom>,
+    unknown: BTreeMap<usize, Problem>,
     /// The latest steps of applies, oldest first.
     pub(crate) recent_steps: Vec<String>,
 }
@@ -125,7 +125,7 @@ impl Survey {
         }
         // Wiped hosts or the wrong directory must not pass a health check.
         if self.resources.is_empty() && problems.is_empty() {
-            problems.push(Symptom::new(Kind::NothingFound, "no cluster or CA was found"));
+            problems.push(Problem::new(ProblemKind::NothingFound, "no cluster or CA was found"));
         }
         Fleet::new(Timestamp(now_ms()), clusters, authorities, problems)
             .with_talos(talos.into_values().collect())
@@ -180,7 +180,7 @@ impl Survey {
     }
 
     /// A problem for each named host that could not be observed.
-    pub(crate) fn unreachable_hosts(&self) -> &[Symptom] {
+    pub(crate) fn unreachable_hosts(&self) -> &[Problem] {
         &self.unreachable_hosts
     }
 
@@ -202,7 +202,7 @@ async fn dependent_of(
     access: &HostAccess,
     scope: &Scope,
     found: &(Resource, Observed),
-    unknown: Option<&Symptom>,
+    unknown: Option<&Problem>,
     depth: Depth<'_>,
 ) -> Option<(String, Dependent)> {
     let (resource, observed) = found;
@@ -223,14 +223,17 @@ async fn dependent_of(
 }
 
 /// The resources on named hosts of which the read-only login sees only the name.
-fn hidden_owners(scope: &Scope, ledgers: &HostResults) -> Vec<Symptom> {
+fn hidden_owners(scope: &Scope, ledgers: &HostResults) -> Vec<Problem> {
     let owners = ledgers.values().flatten().flat_map(|host| &host.owners);
     let hidden = owners.filter(|one| one.id.is_empty() && !scope.hosts.is_empty());
     let names: BTreeSet<_> = hidden.map(|one| &one.owner).collect();
-    let symptom = |name| {
-        Symptom::new(Kind::NotReported, format!("{name} is not recorded for this read-only login"))
+    let problem = |name| {
+        Problem::new(
+            ProblemKind::NotReported,
+            format!("{name} is not recorded for this read-only login"),
+        )
     };
-    names.into_iter().map(symptom).collect()
+    names.into_iter().map(problem).collect()
 }
 
 /// Takes a resource's settings from its hosts, once they all record the same ones.
@@ -286,7 +289,7 @@ async fn observe(
     resources: &[Resource],
     ledgers: &HostResults,
     depth: Depth<'_>,
-) -> (Vec<Observed>, BTreeMap<usize, Symptom>) {
+) -> (Vec<Observed>, BTreeMap<usize, Problem>) {
     let mut results = vec![BTreeMap::new(); resources.len()];
     let mut parts: HashMap<(SshTarget, Option<usize>), Vec<Part>> = HashMap::new();
     for (index, resource) in resources.iter().enumerate() {
@@ -334,9 +337,9 @@ async fn observe(
     }
     let (mut observed, mut unknown) = (Vec::new(), BTreeMap::new());
     for (index, (resource, results)) in resources.iter().zip(results).enumerate() {
-        let (facts, symptom) = to_facts(resource, results);
+        let (facts, problem) = to_facts(resource, results);
         observed.push(Observed::during(facts, started_ms..=now_ms()));
-        unknown.extend(symptom.map(|symptom| (index, symptom)));
+        unknown.extend(problem.map(|problem| (index, problem)));
     }
     (observed, unknown)
 }
@@ -345,7 +348,7 @@ async fn observe(
 fn to_facts(
     resource: &Resource,
     results: BTreeMap<NodeKey, Result<HostFacts, Unobserved>>,
-) -> (facts::Facts, Option<Symptom>) {
+) -> (facts::Facts, Option<Problem>) {
     let unreported = results.iter().filter_map(|(key, result)| {
         let error = result.as_ref().err().filter(|error| error.is_unreported)?;
         Some((key.clone(), error.reason.clone()))
@@ -353,7 +356,7 @@ fn to_facts(
     let unknown =
         read_only::unknown(&unreported.collect(), |key| &resource.nodes[key.as_str()].host);
     let fact = |result: Result<_, Unobserved>| match &unknown {
-        Some(symptom) => Fact::Unknown(symptom.sentence.clone()),
+        Some(problem) => Fact::Unknown(problem.sentence.clone()),
         None => result.map_or_else(|error| Fact::Unknown(error.reason), Fact::Known),
     };
     (results.into_iter().map(|(key, result)| (key, fact(result))).collect(), unknown)
@@ -363,7 +366,7 @@ fn recent_steps(ledgers: &HostResults) -> Vec<String> {
     let lines = ledgers.values().flatten().flat_map(|host| &host.log);
     let step = |line: &String| {
         let line: serde_json::Value = serde_json::from_str(line).ok()?;
-        let field = |name: &str| line[name].as_str().map(host::shown).unwrap_or_default();
+        let field = |name: &str| line[name].as_str().map(host::sanitize).unwrap_or_default();
         (line["call"] == STEP_CALL).then(|| ["time", "owner", "subject"].map(field))
     };
     let mut steps: Vec<_> = lines.filter_map(step).collect();

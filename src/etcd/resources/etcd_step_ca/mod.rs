@@ -29,8 +29,8 @@ use crate::{
     config::issuer_handle,
     context::Context,
     on_hosts::{
-        Hosted, Job, Kind, Observer, Read, RunResult, Target, check_joining, remove_from_hosts,
-        resume_or_abandon,
+        Hosted, Job, Observer, Read, ResourceType, RunResult, Target, check_joining,
+        remove_from_hosts, resume_or_abandon,
     },
     pki::authorities,
 };
@@ -39,7 +39,7 @@ pub(crate) struct EtcdStepCa;
 
 impl Hosted for Config {}
 
-impl Kind for EtcdStepCa {
+impl ResourceType for EtcdStepCa {
     type Config = Config;
     type Desired = Desired;
 

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Mutex, time::Duration};
 
-use formats::{mutex::held, unit_state::ActiveState};
+use formats::{mutex::lock_ignoring_poison, unit_state::ActiveState};
 use futures::future::{BoxFuture, join_all};
 use host::{
     proto::{
@@ -109,13 +109,13 @@ impl CaWork<'_> {
 
     /// The symlink that the unit starts on the host of a node.
     fn link(&self, key: &NodeKey) -> &'static str {
-        let (last, instance) = (held(&self.last), self.desired.instance.as_ref());
+        let (last, instance) = (lock_ignoring_poison(&self.last), self.desired.instance.as_ref());
         let host = last.host(key);
         host.map_or(planner_ca::LINK, |host| planner_ca::link(instance, host))
     }
 
     fn manifest(&self, step: &Step) -> String {
-        let last = held(&self.last);
+        let last = lock_ignoring_poison(&self.last);
         planner_ca::manifest(self.desired, &last, step).to_json()
     }
 
@@ -124,7 +124,7 @@ impl CaWork<'_> {
     }
 
     async fn prepare(&self, key: &NodeKey, step: &Step) -> Result<Ensure, HostError> {
-        let is_held = held(&self.last)
+        let is_held = lock_ignoring_poison(&self.last)
             .host(key)
             .is_some_and(|host| planner_ca::is_port_held(self.desired, host));
         self.record(key, step, !is_held).await?;
@@ -156,8 +156,10 @@ impl CaWork<'_> {
     }
 
     async fn install(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        let machine =
-            held(&self.last).host(key).map(|host| host.architecture.clone()).unwrap_or_default();
+        let machine = lock_ignoring_poison(&self.last)
+            .host(key)
+            .map(|host| host.architecture.clone())
+            .unwrap_or_default();
         let installation = binaries::Installation {
             owner: &self.desired.owner(),
             id: &self.desired.id,
@@ -261,7 +263,7 @@ impl CaWork<'_> {
         if fact.healthy {
             return Ok(Ensure::NotNeeded);
         }
-        let since = *held(&self.waiting).get_or_insert_with(Instant::now);
+        let since = *lock_ignoring_poison(&self.waiting).get_or_insert_with(Instant::now);
         let mut units = response.units.iter();
         let limit = if units.any(|unit| {
             ActiveState::parse(&unit.active_state) == ActiveState::Active && unit.restarts == 0
@@ -300,7 +302,7 @@ impl Work for CaWork<'_> {
             steps.retain(|step| {
                 self.job.announced.is_some() || !matches!(step, Step::ClaimCreation { .. })
             });
-            *held(&self.last) = observed;
+            *lock_ignoring_poison(&self.last) = observed;
             Ok(Next { wave: planner_ca::wave(self.desired, &steps), left: steps, blocked })
         })
     }

@@ -16,7 +16,7 @@ use runtime::{diagnostics, executor::Error, setup::ready};
 use tf_plugin::provider::{Change, Outcome};
 
 use super::{
-    Event, Job, Kind, RunResult, Target, deletion, generation,
+    Event, Job, ResourceType, RunResult, Target, deletion, generation,
     observe::{PROBE_TIMEOUT, observe},
     reservation, resume,
     settings::Hosted as _,
@@ -30,7 +30,7 @@ use crate::{
     },
 };
 
-pub(super) async fn create<K: Kind>(
+pub(super) async fn create<K: ResourceType>(
     setup: &Setup,
     change: Change<K::Config>,
 ) -> Outcome<K::Config> {
@@ -40,7 +40,7 @@ pub(super) async fn create<K: Kind>(
 
 /// Creates a resource again under its ID, if the change declares all of its machines lost.
 /// Otherwise returns `None`.
-pub(super) async fn recreate<K: Kind>(
+pub(super) async fn recreate<K: ResourceType>(
     setup: &Setup,
     change: &Change<K::Config>,
 ) -> Option<Result<Outcome<K::Config>, Diagnostics>> {
@@ -88,7 +88,7 @@ pub(super) async fn recreate<K: Kind>(
     Some(Box::pin(recreated).await)
 }
 
-async fn try_create<K: Kind>(
+async fn try_create<K: ResourceType>(
     setup: &Setup,
     change: &Change<K::Config>,
     recreated: Option<K::Desired>,
@@ -110,7 +110,7 @@ async fn try_create<K: Kind>(
 }
 
 /// Observes the hosts, and fails if anything prevents the creation.
-async fn admitted<K: Kind>(
+async fn admitted<K: ResourceType>(
     target: &Target<K::Desired>,
     change: &Change<K::Config>,
 ) -> Result<View<K::Desired>, Diagnostics> {
@@ -140,7 +140,7 @@ async fn admitted<K: Kind>(
     Ok(view)
 }
 
-async fn create_locked<K: Kind>(
+async fn create_locked<K: ResourceType>(
     context: &Context,
     target: &Target<K::Desired>,
     locked: &Locked<'_>,

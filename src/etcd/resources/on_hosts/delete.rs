@@ -12,11 +12,14 @@ use planner::{
 use runtime::{diagnostics::ToDiagnostic, setup::ready};
 use tf_plugin::provider::{Current, Outcome};
 
-use super::{Event, Kind, Target, deletion, generation, settings::Hosted as _};
+use super::{Event, ResourceType, Target, deletion, generation, settings::Hosted as _};
 use crate::{context::Setup, remote::session};
 
 /// Checks a planned removal.
-pub(super) async fn plan<K: Kind>(setup: &Setup, current: &Current<K::Config>) -> Diagnostics {
+pub(super) async fn plan<K: ResourceType>(
+    setup: &Setup,
+    current: &Current<K::Config>,
+) -> Diagnostics {
     let (state, known) = (&current.state, Observed::stored(&current.private));
     let mut diagnostics = check::<K>(state);
     diagnostics.extend(generation::check::<K>(
@@ -47,7 +50,7 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, current: &Current<K::Config>) -
 
 /// Checks that need no host. They run again at apply: Core does not plan the removal that is part
 /// of a replacement.
-fn check<K: Kind>(state: &K::Config) -> Diagnostics {
+fn check<K: ResourceType>(state: &K::Config) -> Diagnostics {
     let common = state.common();
     let mut diagnostics =
         deletion::protected(&common.deletion_protection, &common.name, K::Desired::WHAT);
@@ -55,7 +58,7 @@ fn check<K: Kind>(state: &K::Config) -> Diagnostics {
     diagnostics
 }
 
-pub(super) async fn delete<K: Kind>(
+pub(super) async fn delete<K: ResourceType>(
     setup: &Setup,
     current: Current<K::Config>,
 ) -> Outcome<K::Config> {
@@ -66,7 +69,7 @@ pub(super) async fn delete<K: Kind>(
     }
 }
 
-async fn try_delete<K: Kind>(
+async fn try_delete<K: ResourceType>(
     setup: &Setup,
     current: &Current<K::Config>,
 ) -> Result<Diagnostics, Diagnostics> {
@@ -93,7 +96,7 @@ async fn try_delete<K: Kind>(
 ///
 /// # Errors
 /// The removal failed on a host.
-pub(crate) async fn remove_from_hosts<K: Kind>(
+pub(crate) async fn remove_from_hosts<K: ResourceType>(
     target: &Target<K::Desired>,
     state: &K::Config,
     mut diagnostics: Diagnostics,

@@ -1,6 +1,6 @@
 //! Deletion protection, and the removal of a resource from its hosts.
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use futures::future::join_all;
 use host::{SshTarget, proto::RemoveRequest, rpc};
 use model::{Attr, Diagnostic, Diagnostics, Path};
@@ -105,7 +105,7 @@ pub(super) fn warn_forgotten(
     hosts: &[&SshTarget],
 ) -> Option<Diagnostic> {
     let logins: Vec<_> = hosts.iter().map(|target| (&*target.host, as_root(target))).collect();
-    held(&context.dead_hosts).forget(
+    lock_ignoring_poison(&context.dead_hosts).forget(
         (&desired.owner(), id),
         desired.leaves_with().as_deref(),
         &logins,

@@ -17,7 +17,7 @@ use serde_json::Value as Json;
 use tf_plugin::provider::Change;
 
 use super::{
-    Event, Kind, OBSERVE_TIMEOUT, Target, identity,
+    Event, OBSERVE_TIMEOUT, ResourceType, Target, identity,
     settings::{Hosted, with_settings, without_hosts},
     titled,
 };
@@ -33,7 +33,7 @@ pub(super) fn age(state: &Common, observed: &Observed) -> StateAge {
     clippy::disallowed_methods,
     reason = "the digest is a stored format, in which the trigger stands for its block"
 )]
-fn digest<K: Kind>(config: &K::Config) -> String {
+fn digest<K: ResourceType>(config: &K::Config) -> String {
     let mut config = with_settings(config, &K::Config::default()).to_value();
     K::Config::block().nullify_write_only(&mut config);
     let restore = RestoreConfig::of(config.get(RESTORE.as_str()));
@@ -43,13 +43,13 @@ fn digest<K: Kind>(config: &K::Config) -> String {
     sha256(arguments.to_string().as_bytes())
 }
 
-pub(super) fn digests<K: Kind>(config: &K::Config) -> Digests {
+pub(super) fn digests<K: ResourceType>(config: &K::Config) -> Digests {
     let irreversible = config.without_revertible().map(|rest| digest::<K>(&rest));
     Digests { configuration: digest::<K>(config), irreversible }
 }
 
 /// The digests of an apply's configuration, as its plan has computed them.
-pub(super) fn planned<K: Kind>(change: &Change<K::Config>) -> Digests {
+pub(super) fn planned<K: ResourceType>(change: &Change<K::Config>) -> Digests {
     Planned::load(&change.private).digests.unwrap_or_else(|| digests::<K>(&change.config))
 }
 
@@ -62,7 +62,7 @@ fn drop_unset(value: &mut Json) {
 }
 
 /// Refuses a state that is behind, unless its configuration lets it catch up. A destroy has none.
-pub(super) fn check<K: Kind>(
+pub(super) fn check<K: ResourceType>(
     state: &K::Config,
     digests: Option<&Digests>,
     age: &StateAge,
@@ -75,7 +75,7 @@ pub(super) fn check<K: Kind>(
 }
 
 /// Like [`check`] for a destroy, with fresh facts.
-pub(super) async fn check_removal<K: Kind>(
+pub(super) async fn check_removal<K: ResourceType>(
     target: &Target<K::Desired>,
     state: &K::Config,
 ) -> Diagnostics {
@@ -95,7 +95,7 @@ pub(super) fn plan<M: Hosted>(prior: &M, age: &StateAge, planned: &mut M) {
 
 /// Records a completed update on the hosts that have the resource, and moves their timers to this
 /// helper. One host with the record is enough, so a failure is only logged.
-pub(super) async fn record<K: Kind>(
+pub(super) async fn record<K: ResourceType>(
     target: &Target<K::Desired>,
     id: &str,
     change: &Change<K::Config>,

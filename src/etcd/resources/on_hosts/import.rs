@@ -165,7 +165,7 @@ fn make_printable(record: &mut serde_json::Value) {
     match record {
         // Certificates need their line breaks.
         serde_json::Value::String(text) if !ca_certificate::is_printable(text) => {
-            *text = host::shown(text);
+            *text = host::sanitize(text);
         }
         serde_json::Value::Array(items) => items.iter_mut().for_each(make_printable),
         serde_json::Value::Object(members) => members.values_mut().for_each(make_printable),

@@ -14,7 +14,7 @@ use planner::{
 };
 use runtime::diagnostics;
 
-use super::{Kind, Target, observe::PROBE_TIMEOUT};
+use super::{ResourceType, Target, observe::PROBE_TIMEOUT};
 use crate::{
     clock::now_ms,
     remote::facts::{Facts, from_response, with_records},
@@ -22,7 +22,7 @@ use crate::{
 
 /// Probes the new hosts, runs the checks of [`Stage::PlanJoin`] on them, and returns their facts.
 /// An unreachable host is only a warning, because the same apply may create it.
-pub(crate) async fn check_joining<K: Kind>(
+pub(crate) async fn check_joining<K: ResourceType>(
     target: &Target<K::Desired>,
     view: &mut View<K::Desired>,
     diagnostics: &mut Diagnostics,

@@ -16,14 +16,14 @@ use planner::{
 use tf_plugin::provider::Change;
 
 use super::{
-    Kind, Target, delete::remove_from_hosts, leave_command, observe::PROBE_TIMEOUT,
+    ResourceType, Target, delete::remove_from_hosts, leave_command, observe::PROBE_TIMEOUT,
     settings::Hosted as _,
 };
 use crate::{clock::now_ms, context::Context, remote::facts::from_response};
 
 /// Checks the hosts that are cleaned up last, while nothing has changed yet. One that cannot be
 /// observed is no obstacle to its replacement.
-pub(super) async fn check_leaving<K: Kind>(
+pub(super) async fn check_leaving<K: ResourceType>(
     context: &Arc<Context>,
     change: &Change<K::Config>,
     desired: &K::Desired,
@@ -44,7 +44,7 @@ pub(super) async fn check_leaving<K: Kind>(
 
 /// Removes the resource from hosts that are no longer among its nodes. A failure is only a warning
 /// for a cluster or a CA, which has already excluded those hosts.
-pub(super) async fn leave<K: Kind>(
+pub(super) async fn leave<K: ResourceType>(
     context: &Arc<Context>,
     change: &Change<K::Config>,
     desired: &K::Desired,
@@ -75,7 +75,7 @@ pub(super) async fn leave<K: Kind>(
     diagnostics
 }
 
-async fn try_leave<K: Kind>(
+async fn try_leave<K: ResourceType>(
     leaving: Leaving<K::Desired>,
     change: &Change<K::Config>,
 ) -> Result<Diagnostics, Diagnostics> {
@@ -90,7 +90,7 @@ async fn try_leave<K: Kind>(
 /// The previous configuration on the hosts that leave, if there are any.
 type Leaving<D> = Result<Option<Target<D>>, Diagnostics>;
 
-pub(super) fn leaving<K: Kind>(
+pub(super) fn leaving<K: ResourceType>(
     context: &Arc<Context>,
     change: &Change<K::Config>,
     desired: &K::Desired,

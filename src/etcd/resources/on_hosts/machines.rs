@@ -7,11 +7,11 @@ use planner::{
 };
 use runtime::setup::ready;
 
-use super::{Kind, Read, observe::probe, settings::Hosted as _};
+use super::{Read, ResourceType, observe::probe, settings::Hosted as _};
 use crate::{context::Setup, remote::hosts::Hosts};
 
 /// Corrects `prior` for what is there. `known` has the facts of the refresh.
-pub(super) async fn observe<K: Kind>(
+pub(super) async fn observe<K: ResourceType>(
     setup: &Setup,
     prior: &mut K::Config,
     known: &Observed,
@@ -31,7 +31,7 @@ pub(super) async fn observe<K: Kind>(
     let changes: Vec<_> = changes.filter(|change| change.needs_probe(known)).collect();
     let nodes = changes.iter().map(|change| (change.key.to_string(), change.now.clone())).collect();
     let Ok(hosts) = Hosts::new(&context, &nodes) else { return machines };
-    let desired = desired.clone().succeeding(before);
+    let desired = desired.clone().with_previous(before);
     let request = |key: &_| K::request(&desired, key, Stage::PlanChange);
     machines.probed.hosts = probe(&hosts, &desired.owner(), request, diagnostics).await;
     K::complete_probed(&hosts, &desired, &mut machines.probed).await;

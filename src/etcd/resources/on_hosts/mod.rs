@@ -1,6 +1,6 @@
 //! The lifecycle shared by all resources on hosts: plan, read, create, update, delete and import.
 //!
-//! Each resource implements [`Kind`]. All decisions are made in the planner, through [`OnHosts`].
+//! Each resource implements [`ResourceType`]. All decisions are made in the planner, through [`OnHosts`].
 
 mod create;
 mod delete;
@@ -39,7 +39,7 @@ use planner::{
         check::Stage,
         leave::{self, AsOf},
         on_hosts::{OnHosts, View, titled},
-        symptoms,
+        problems,
         timer_helper::all_drift,
     },
     name::NodeKey,
@@ -73,7 +73,7 @@ use crate::{
 pub(crate) const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The provider-side behaviour that is specific to one resource type.
-pub(crate) trait Kind: Sized + Send + Sync + 'static {
+pub(crate) trait ResourceType: Sized + Send + Sync + 'static {
     /// Its attributes.
     type Config: Hosted;
 
@@ -98,12 +98,12 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     fn complete(_change: &Change<Self::Config>, _planned: &mut Self::Config, _archives: &Archives) {
     }
 
-    /// Validation beyond what [`Kind::read`] checks.
+    /// Validation beyond what [`ResourceType::read`] checks.
     fn check(_values: &Self::Config, _archives: &Archives) -> Diagnostics {
         Diagnostics::new()
     }
 
-    /// Like [`Kind::check`], for what involves write-only attributes. Plans and states do not have
+    /// Like [`ResourceType::check`], for what involves write-only attributes. Plans and states do not have
     /// them.
     fn check_configuration(_config: &Self::Config) -> Diagnostics {
         Diagnostics::new()
@@ -244,7 +244,7 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
 }
 
 /// A point in the life of a resource.
-pub(crate) enum Event<'a, K: Kind> {
+pub(crate) enum Event<'a, K: ResourceType> {
     /// The creation has its ID, and has written nothing yet.
     Creating {
         view: &'a View<K::Desired>,
@@ -280,7 +280,7 @@ pub(crate) fn leave_command(desired: &impl OnHosts) -> String {
 }
 
 /// A change that holds the locks of its hosts.
-pub(crate) struct Job<'a, K: Kind> {
+pub(crate) struct Job<'a, K: ResourceType> {
     pub(crate) target: &'a Target<K::Desired>,
     /// Includes the ID, which the target may lack.
     pub(crate) desired: &'a K::Desired,
@@ -298,7 +298,7 @@ pub(crate) struct Job<'a, K: Kind> {
     pub(crate) is_partial: bool,
 }
 
-impl<K: Kind> Job<'_, K> {
+impl<K: ResourceType> Job<'_, K> {
     /// Closes the journal of its creation on the host of a node.
     pub(crate) async fn claim(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let (owner, id) = (self.desired.owner(), self.desired.id());
@@ -339,7 +339,7 @@ pub(crate) async fn run<W: Work<Error = HostError>>(
 }
 
 /// Observes all hosts. Also returns the first error of a host that could not be observed.
-pub(crate) async fn observe_all<K: Kind>(
+pub(crate) async fn observe_all<K: ResourceType>(
     hosts: &Hosts,
     desired: &K::Desired,
     locked: &Locked<'_>,
@@ -358,7 +358,7 @@ pub(crate) async fn observe_all<K: Kind>(
 }
 
 /// Completes an apply, and adds what it has learned about the link to the hosts.
-async fn finish<K: Kind>(
+async fn finish<K: ResourceType>(
     setup: &Setup,
     change: &Change<K::Config>,
     mut outcome: Outcome<K::Config>,
@@ -371,16 +371,22 @@ async fn finish<K: Kind>(
 }
 
 /// Sets all attributes that follow from an observation.
-fn record<K: Kind>(state: &mut K::Config, desired: &K::Desired, observed: &Observed, by: Observer) {
+fn record<K: ResourceType>(
+    state: &mut K::Config,
+    desired: &K::Desired,
+    observed: &Observed,
+    by: Observer,
+) {
     K::set_observed(state, desired, observed, by);
     let (drift, status) = (all_drift(desired, observed), desired.status(observed));
     report(&mut state.common_mut().reports, &drift, &status);
-    let problems = symptoms::attribute(desired, observed);
-    state.common_mut().problems = problems.iter().map(|sentence| host::shown(sentence)).collect();
+    let problems = problems::attribute(desired, observed);
+    state.common_mut().problems =
+        problems.iter().map(|sentence| host::sanitize(sentence)).collect();
 }
 
 /// The state after a run.
-fn stored<K: Kind>(
+fn stored<K: ResourceType>(
     change: &Change<K::Config>,
     desired: &K::Desired,
     ran: RunResult,
@@ -408,19 +414,19 @@ fn stored<K: Kind>(
     identity::present(values, observed.store(), diagnostics)
 }
 
-/// Implements Core's resource interface for a [`Kind`].
+/// Implements Core's resource interface for a [`ResourceType`].
 pub(crate) struct HostResource<K> {
     shared: Arc<Shared>,
     kind: PhantomData<fn() -> K>,
 }
 
-impl<K: Kind> HostResource<K> {
+impl<K: ResourceType> HostResource<K> {
     pub(crate) fn new(shared: Arc<Shared>) -> Self {
         Self { shared, kind: PhantomData }
     }
 }
 
-impl<K: Kind> Resource<K::Config> for HostResource<K> {
+impl<K: ResourceType> Resource<K::Config> for HostResource<K> {
     fn type_name(&self) -> &'static str {
         K::Desired::KIND
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use host::proto::ObserveRequest;
 use model::{Diagnostic, Diagnostics, Severity};
 use planner::{
@@ -115,7 +115,8 @@ pub(crate) fn warn_unobserved<D: OnHosts>(
         let host = target.host.as_str();
         let Some(error) = error.filter(|error| !error.is_unreachable()) else {
             let impact = view.desired.impact(key, &view.observed);
-            let warning = held(&hosts.context().dead_hosts).warn(&what, host, why, impact);
+            let warning =
+                lock_ignoring_poison(&hosts.context().dead_hosts).warn(&what, host, why, impact);
             let hint = error.map(|error| sentence(&error.hint())).unwrap_or_default();
             warnings
                 .extend(warning.map(|one| (host, one.at(NODES.key(key.as_str())).with_hint(hint))));
@@ -131,7 +132,7 @@ pub(crate) fn warn_unobserved<D: OnHosts>(
             format!("Host {host} could not be observed")
         });
         if let Some(expected) = target.host_key.clone().filter(|_| is_wrong_key) {
-            held(&hosts.context().wrong_keys)
+            lock_ignoring_poison(&hosts.context().wrong_keys)
                 .insert((target.host.clone(), expected), diagnostic.clone());
         } else if is_broken || is_wrong_key {
             diagnostics.push(diagnostic);
@@ -148,7 +149,7 @@ pub(crate) fn warn_unobserved<D: OnHosts>(
 /// An error for each node that still has a `host_key` that its host did not present during the
 /// refresh.
 pub(super) fn refuse_wrong_keys(context: &Context, nodes: &Nodes, diagnostics: &mut Diagnostics) {
-    let wrong_keys = held(&context.wrong_keys);
+    let wrong_keys = lock_ignoring_poison(&context.wrong_keys);
     let error = |node: &NodeConfig| {
         wrong_keys.get(&(node.host.clone(), node.host_key.as_ref()?.parse().ok()?)).cloned()
     };

@@ -8,7 +8,7 @@ use model::{Diagnostics, Model as _, Path};
 use planner::{
     consent::Consent,
     lifecycle::{
-        assessment::{Assessment, Course, Creation, Update},
+        assessment::{Assessment, Creation, Update, UpdateMode},
         check::Stage,
         clock,
         on_hosts::{OnHosts, View},
@@ -22,7 +22,7 @@ use runtime::setup::ready;
 use tf_plugin::provider::{Change, Plan};
 
 use super::{
-    Kind, Read, Target, generation, identity, machines,
+    Read, ResourceType, Target, generation, identity, machines,
     observe::{probe, refuse_wrong_keys},
     reservation, resume,
     settings::{Hosted as _, with_settings},
@@ -33,7 +33,10 @@ use crate::{
     remote::session,
 };
 
-pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change<K::Config>) -> Plan<K::Config> {
+pub(super) async fn plan<K: ResourceType>(
+    setup: &Setup,
+    change: Change<K::Config>,
+) -> Plan<K::Config> {
     let (mut draft, mut private) = (Draft::<K>::read(setup, &change), change.private.clone());
     reservation::note::<K::Desired>(setup, change.prior.common());
     match Observed::load(&private) {
@@ -59,7 +62,7 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change<K::Config>) -> P
 }
 
 /// A plan in progress.
-struct Draft<'a, K: Kind> {
+struct Draft<'a, K: ResourceType> {
     setup: &'a Setup,
     change: &'a Change<K::Config>,
     read: Read<K::Desired>,
@@ -67,7 +70,7 @@ struct Draft<'a, K: Kind> {
     diagnostics: Diagnostics,
 }
 
-impl<'a, K: Kind> Draft<'a, K> {
+impl<'a, K: ResourceType> Draft<'a, K> {
     /// Applies the defaults, and validates the result.
     fn read(setup: &'a Setup, change: &'a Change<K::Config>) -> Self {
         let (mut planned, archives) = (change.planned.clone(), known_archives(setup));
@@ -122,15 +125,15 @@ impl<'a, K: Kind> Draft<'a, K> {
     /// Returns the disruptions that the plan announces.
     async fn plan_change(&mut self, known: &Observed) -> Consent {
         let update = self.observe_machines(known).await;
-        let mut course = update.course();
-        match &mut course {
-            Course::Unknown(_) => K::mark_derived_unknown(&mut self.planned),
-            Course::Recreation(creation) => self.observe_creation(&mut creation.view).await,
-            Course::InPlace(view) => self.observe_change(view).await,
+        let mut mode = update.mode();
+        match &mut mode {
+            UpdateMode::Unknown(_) => K::mark_derived_unknown(&mut self.planned),
+            UpdateMode::Recreation(creation) => self.observe_creation(&mut creation.view).await,
+            UpdateMode::InPlace(view) => self.observe_change(view).await,
         }
         self.planned.common_mut().reports.clear_drift();
         let differs = self.planned != self.change.prior;
-        let assessment = update.assess(&course, differs, take(&mut self.diagnostics));
+        let assessment = update.assess(&mode, differs, take(&mut self.diagnostics));
         self.copy(assessment)
     }
 

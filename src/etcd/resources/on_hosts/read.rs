@@ -1,6 +1,6 @@
 //! Refreshes a resource.
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use model::{Attr, Diagnostic, Diagnostics, Path, Severity};
 use planner::{
     config::timeouts::Operation,
@@ -18,12 +18,12 @@ use runtime::{
 use tf_plugin::provider::{Current, Outcome};
 
 use super::{
-    Event, Kind, Observer, Target, deletion::is_protected, generation, identity::present,
+    Event, Observer, ResourceType, Target, deletion::is_protected, generation, identity::present,
     observe::warn_unobserved, read_only, record, reservation, settings::Hosted as _, titled,
 };
 use crate::{clock::now_ms, context::Setup, remote::session};
 
-pub(super) async fn read<K: Kind>(
+pub(super) async fn read<K: ResourceType>(
     setup: &Setup,
     mut current: Current<K::Config>,
 ) -> Outcome<K::Config> {
@@ -36,18 +36,18 @@ pub(super) async fn read<K: Kind>(
         Err(diagnostics) => return Outcome::unchanged(current, diagnostics),
     };
     // Everything in the state has been applied.
-    target.desired = target.desired.clone().succeeding(&target.desired);
+    target.desired = target.desired.clone().with_previous(&target.desired);
     let Target { hosts, desired, ca } = &target;
     let limit = current.state.common().timeouts.limit(Operation::Read);
     let started_ms = now_ms();
     let (mut facts, failures) = K::observe(&target, Stage::Read, limit).await;
     let period_ms = started_ms..=now_ms();
     let what = titled::<K::Desired>(desired.name().as_str());
-    if let Some(symptom) = unknown(&hosts.unreported(), |key| &hosts.target(key).host) {
-        current.state.common_mut().reports.status = format!("unknown: {}", symptom.sentence).into();
-        let detail = format!("{what}: {}. Its last known state is kept.", symptom.sentence);
+    if let Some(problem) = unknown(&hosts.unreported(), |key| &hosts.target(key).host) {
+        current.state.common_mut().reports.status = format!("unknown: {}", problem.sentence).into();
+        let detail = format!("{what}: {}. Its last known state is kept.", problem.sentence);
         let mut diagnostic =
-            Diagnostic::warning("Drift and health are unknown", detail).with_hint(symptom.remedy());
+            Diagnostic::warning("Drift and health are unknown", detail).with_hint(problem.remedy());
         // A job with the wrong user or key would otherwise pass for good.
         let failed_logins =
             failures.iter().filter(|error| matches!(error, HostError::Connect { .. }));
@@ -64,8 +64,9 @@ pub(super) async fn read<K: Kind>(
     let before = Observed::stored(&current.private);
     let mut view =
         View::of(desired.clone(), Observed::during(facts, period_ms).remembering(&before));
-    view.is_ca_reported =
-        ca.keys().any(|key| held(&context.dead_hosts).stops_signing(&ca.target(key).host));
+    view.is_ca_reported = ca
+        .keys()
+        .any(|key| lock_ignoring_poison(&context.dead_hosts).stops_signing(&ca.target(key).host));
     let mut diagnostics = warn_unobserved(hosts, &view, &failures);
     let found = K::Desired::check(Stage::Read, &view);
     let is_refused = found.has_errors();

@@ -18,7 +18,7 @@ use runtime::{diagnostics::ToDiagnostic as _, setup::ready};
 use tf_plugin::provider::{Change, Outcome};
 
 use super::{
-    Kind, Target,
+    ResourceType, Target,
     settings::{Hosted as _, with_settings},
 };
 use crate::{
@@ -29,7 +29,11 @@ use crate::{
     },
 };
 
-fn files<K: Kind>(state: &K::Config, desired: &K::Desired, key: &NodeKey) -> Vec<RenderedFile> {
+fn files<K: ResourceType>(
+    state: &K::Config,
+    desired: &K::Desired,
+    key: &NodeKey,
+) -> Vec<RenderedFile> {
     let Some(user) = state.common().read_only_user.known() else { return Vec::new() };
     let mut calls = K::recorded_calls(desired, key);
     calls.observe = calls.observe.map(with_records);
@@ -50,8 +54,8 @@ fn installed(facts: &mut Facts) -> impl Iterator<Item = (&NodeKey, &mut HostFact
 pub(crate) struct ExpectedLogin(BTreeMap<NodeKey, Vec<RenderedFile>>);
 
 impl ExpectedLogin {
-    pub(crate) fn of<K: Kind>(state: &K::Config, desired: &K::Desired) -> Self {
-        let applied = desired.clone().succeeding(desired);
+    pub(crate) fn of<K: ResourceType>(state: &K::Config, desired: &K::Desired) -> Self {
+        let applied = desired.clone().with_previous(desired);
         let keys = applied.nodes().keys();
         Self(keys.map(|key| (key.clone(), files::<K>(state, &applied, key))).collect())
     }
@@ -65,7 +69,7 @@ impl ExpectedLogin {
 }
 
 /// Any change of the resource may change what its refresh observes.
-fn is_due<K: Kind>(Change { prior, planned, private, .. }: &Change<K::Config>) -> bool {
+fn is_due<K: ResourceType>(Change { prior, planned, private, .. }: &Change<K::Config>) -> bool {
     let is_used = [prior, planned].iter().any(|values| !values.common().read_only_user.is_null());
     (is_used && with_settings(prior, planned) != *planned)
         || installed(&mut Observed::stored(private).hosts)
@@ -73,7 +77,7 @@ fn is_due<K: Kind>(Change { prior, planned, private, .. }: &Change<K::Config>) -
 }
 
 /// Records what the refresh of the new state will ask. A host that is down has drift on its return.
-pub(super) async fn record<K: Kind>(
+pub(super) async fn record<K: ResourceType>(
     setup: &Setup,
     change: &Change<K::Config>,
     outcome: &mut Outcome<K::Config>,
@@ -86,7 +90,7 @@ pub(super) async fn record<K: Kind>(
     let Ok(target) = ready(setup).and_then(|context| Target::read::<K>(&context, state)) else {
         return;
     };
-    let (hosts, desired) = (&target.hosts, &target.desired.clone().succeeding(&target.desired));
+    let (hosts, desired) = (&target.hosts, &target.desired.clone().with_previous(&target.desired));
     let (mut observed, mut writes) = (Observed::stored(&outcome.private), Vec::new());
     for (key, host) in
         installed(&mut observed.hosts).filter(|(key, _)| desired.nodes().contains_key(*key))

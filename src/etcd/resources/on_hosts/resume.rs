@@ -5,11 +5,11 @@ use planner::lifecycle::{
     on_hosts::{OnHosts, View},
 };
 
-use super::{Kind, Target};
+use super::{ResourceType, Target};
 use crate::remote::{facts::Facts, session};
 
 /// Keeps the journal entries of a finished creation only if this state may resume it.
-pub(super) async fn check_state<K: Kind>(target: &Target<K::Desired>, facts: &mut Facts) {
+pub(super) async fn check_state<K: ResourceType>(target: &Target<K::Desired>, facts: &mut Facts) {
     let name = &target.hosts.context().state_name;
     let may_resume = match finished(facts) {
         Some(journal) if journal.is_from_state(target.desired.id(), name) => true,

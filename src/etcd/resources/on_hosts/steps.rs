@@ -5,7 +5,7 @@ use std::{
     sync::Mutex,
 };
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use futures::future::BoxFuture;
 use planner::{lifecycle::on_hosts::OnHosts as _, observation::observed::Observed};
 use runtime::{
@@ -13,10 +13,10 @@ use runtime::{
     executor::{Ensure, Limits, Next, Retry, Work},
 };
 
-use super::{Job, Kind, RunResult, observe_all, run};
+use super::{Job, ResourceType, RunResult, observe_all, run};
 
 /// A resource with independent steps per host.
-pub(crate) trait Steps: Kind {
+pub(crate) trait Steps: ResourceType {
     type Step: Clone + Debug + Display + PartialEq + Send + Sync + 'static;
 
     /// The remaining steps, and the reasons why others are blocked.
@@ -77,7 +77,7 @@ impl<K: Steps> Work for StepRunner<'_, K> {
             if let Some(error) = failure.filter(|_| !skips_unreachable_hosts) {
                 return Err(error);
             }
-            *held(&self.last) = observed;
+            *lock_ignoring_poison(&self.last) = observed;
             Ok(Next { wave: K::wave(&steps), left: steps, blocked })
         })
     }

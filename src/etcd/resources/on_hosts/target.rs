@@ -9,7 +9,7 @@ use planner::{
     lifecycle::on_hosts::OnHosts,
 };
 
-use super::Kind;
+use super::ResourceType;
 use crate::{config::issuer_handle::Handle, context::Context, remote::hosts::Hosts};
 
 /// A parsed configuration.
@@ -63,7 +63,7 @@ impl<D: OnHosts> Target<D> {
     ///
     /// # Errors
     /// A value is invalid or unknown.
-    pub(crate) fn read<K: Kind<Desired = D>>(
+    pub(crate) fn read<K: ResourceType<Desired = D>>(
         context: &Arc<Context>,
         values: &K::Config,
     ) -> Result<Self, Diagnostics> {

@@ -23,7 +23,7 @@ use runtime::{
 use tf_plugin::provider::{Change, Outcome};
 
 use super::{
-    Event, Job, Kind, RunResult, Target,
+    Event, Job, ResourceType, RunResult, Target,
     create::recreate,
     generation,
     identity::present,
@@ -38,7 +38,7 @@ use crate::{
     remote::session,
 };
 
-pub(super) async fn update<K: Kind>(
+pub(super) async fn update<K: ResourceType>(
     setup: &Setup,
     mut change: Change<K::Config>,
 ) -> Outcome<K::Config> {
@@ -89,7 +89,10 @@ pub(super) async fn update<K: Kind>(
 }
 
 /// The planned state of each update that the planner puts before the configured one.
-async fn partial_plans<K: Kind>(setup: &Setup, change: &Change<K::Config>) -> Vec<K::Config> {
+async fn partial_plans<K: ResourceType>(
+    setup: &Setup,
+    change: &Change<K::Config>,
+) -> Vec<K::Config> {
     let read = |values| K::read(values, &known_archives(setup), &mut Diagnostics::new()).desired;
     let Some((before, configured)) = read(&change.prior).zip(read(&change.planned)) else {
         return Vec::new();
@@ -118,7 +121,7 @@ async fn partial_plans<K: Kind>(setup: &Setup, change: &Change<K::Config>) -> Ve
     updates.into_iter().map(planned).collect()
 }
 
-async fn try_update<K: Kind>(
+async fn try_update<K: ResourceType>(
     setup: &Setup,
     change: &Change<K::Config>,
     unidentified: &[NodeKey],
@@ -131,7 +134,7 @@ async fn try_update<K: Kind>(
     let prior = &K::read(&change.prior, &context.archives, &mut Diagnostics::new());
     let before = prior.desired.clone();
     if let Some(before) = &before {
-        target.desired = target.desired.succeeding(before);
+        target.desired = target.desired.with_previous(before);
     }
     let Target { hosts, desired, .. } = &target;
     let what = format!("Change of {} {}", K::Desired::WHAT, desired.name());

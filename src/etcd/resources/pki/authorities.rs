@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use host::proto::{FileQuery, ObserveRequest};
 use planner::{
     etcd_step_ca::{Config, Desired},
@@ -19,12 +19,13 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 /// Remembers what the plan of a CA configures. Core plans its clusters afterwards.
 pub(crate) fn note(context: &Context, ca: &Desired) {
     let certificates = ca.origin.certificates().map(|(_, certificate)| certificate).chain(&ca.root);
-    held(&context.authorities).insert(ca.issuer().urls, certificates.cloned().collect());
+    lock_ignoring_poison(&context.authorities)
+        .insert(ca.issuer().urls, certificates.cloned().collect());
 }
 
 /// `None` if the CA belongs to another configuration.
 pub(crate) fn planned(context: &Context, issuer: &Issuer) -> Option<Vec<Certificate>> {
-    held(&context.authorities).get(&issuer.urls).cloned()
+    lock_ignoring_poison(&context.authorities).get(&issuer.urls).cloned()
 }
 
 /// What the CA's first host has. If that is unknown, step-ca still enforces the constraints of its

@@ -314,7 +314,7 @@ impl<'a> Route<'a> {
 
     fn log(&self, route: &str, response: &InstallResponse) {
         let (node, archive) = (self.key.as_str(), self.release.file_name());
-        let error = host::shown(&response.transfer_error);
+        let error = host::sanitize(&response.transfer_error);
         if response.binaries.is_empty() {
             warn!(node, archive, route, error, "falling back to another route for the archive");
             return;

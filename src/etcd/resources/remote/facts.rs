@@ -192,7 +192,7 @@ fn space(fact: proto::SpaceFact) -> (String, SpaceFact) {
 }
 
 fn drop_in(proto::Override { unit, path, settings }: proto::Override) -> Override {
-    Override { unit: host::shown(&unit), path: host::shown(&path), settings }
+    Override { unit: host::sanitize(&unit), path: host::sanitize(&path), settings }
 }
 
 fn account(fact: &proto::UserFact) -> (String, AccountFact) {

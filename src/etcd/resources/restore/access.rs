@@ -71,7 +71,12 @@ impl Records<'_> {
     async fn read(&self, path: &str) -> Result<Result<Record, String>, Error> {
         let text = match self.bucket.read(&format!("{}{path}", self.folder), MAX_RECORD_BYTES).await
         {
-            Err(error) if !matches!(error.kind, store::Kind::Unreachable | store::Kind::Busy) => {
+            Err(error)
+                if !matches!(
+                    error.kind,
+                    store::ErrorKind::Unreachable | store::ErrorKind::Busy
+                ) =>
+            {
                 return Ok(Err(format!("cannot be read: {error}")));
             }
             read => read?,

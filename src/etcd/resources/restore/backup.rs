@@ -164,7 +164,7 @@ impl Backup {
             let why =
                 format!("it has {size} bytes, but its manifest records {}", manifest.object_size);
             let doing = format!("checking {}", self.name);
-            return Err(store::Error::new(store::Kind::Damaged, doing, why));
+            return Err(store::Error::new(store::ErrorKind::Damaged, doing, why));
         }
         // An operator has appended the checksum already. This is how etcdutl detects it.
         if matches!(self.key, Key::None) && size % 512 == 32 {
@@ -288,7 +288,7 @@ impl Backup {
 }
 
 fn failure(status: &tonic::Status) -> io::Error {
-    io::Error::other(host::shown(status.message()))
+    io::Error::other(host::sanitize(status.message()))
 }
 
 async fn forward_chunks(
@@ -320,7 +320,7 @@ pub(super) fn read_beside(path: &Path, max_bytes: u64) -> Result<Option<Vec<u8>>
 
 fn unreadable(path: &Path, error: &io::Error) -> store::Error {
     let doing = format!("reading {}", path.display());
-    store::Error::new(store::Kind::Other, doing, error.to_string())
+    store::Error::new(store::ErrorKind::Other, doing, error.to_string())
 }
 
 /// The first bytes of a file, and its total size.

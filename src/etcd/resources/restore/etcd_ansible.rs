@@ -81,7 +81,7 @@ async fn checksum(place: &Place) -> Result<String, store::Error> {
         Place::Bucket { bucket, path } => {
             let path = format!("{path}.sha256");
             match bucket.read(&path, MAX_CHECKSUM_FILE_BYTES).await {
-                Err(error) if error.kind == store::Kind::Missing => Vec::new(),
+                Err(error) if error.kind == store::ErrorKind::Missing => Vec::new(),
                 read => read?,
             }
         }

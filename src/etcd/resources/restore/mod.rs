@@ -98,10 +98,10 @@ impl Error {
             // Core cannot show the line of an attribute that is not set.
             Self::NoIdentity(_) | Self::NoPassphrase(_) => (UNDECRYPTABLE, RestoreConfig::FROM),
             Self::WrongPassphrase(_) => (UNDECRYPTABLE, RestoreSource::PASSPHRASE),
-            Self::Store(error) if error.kind == store::Kind::WrongKey => {
+            Self::Store(error) if error.kind == store::ErrorKind::WrongKey => {
                 (UNDECRYPTABLE, RestoreSource::IDENTITY)
             }
-            Self::Store(error) if error.kind == store::Kind::Damaged => {
+            Self::Store(error) if error.kind == store::ErrorKind::Damaged => {
                 ("The backup is corrupt", RestoreConfig::FROM)
             }
             Self::OtherRoot(_) => ("The CA's root does not match", RestoreConfig::FROM),
@@ -115,17 +115,17 @@ impl Error {
     /// Converts the error of decrypting the backup `name` with the passphrase.
     fn of_passphrase(error: store::Error, name: &str) -> Self {
         match error.kind {
-            store::Kind::WrongKey => Self::WrongPassphrase(name.to_owned()),
+            store::ErrorKind::WrongKey => Self::WrongPassphrase(name.to_owned()),
             _ => Self::Store(error),
         }
     }
 
     pub(crate) fn hint(&self) -> String {
         match self {
-            Self::Store(error) if error.kind == store::Kind::WrongKey => {
+            Self::Store(error) if error.kind == store::ErrorKind::WrongKey => {
                 "Choose another backup, or set restore.identity to the key of this one.".to_owned()
             }
-            Self::Store(error) if error.kind == store::Kind::Damaged => {
+            Self::Store(error) if error.kind == store::ErrorKind::Damaged => {
                 "Choose another backup.".to_owned()
             }
             Self::Store(error) => error.hint().to_owned(),
@@ -151,7 +151,7 @@ impl Error {
     pub(crate) fn is_permanent(&self) -> bool {
         match self {
             Self::Store(error) => {
-                matches!(error.kind, store::Kind::WrongKey | store::Kind::Damaged)
+                matches!(error.kind, store::ErrorKind::WrongKey | store::ErrorKind::Damaged)
             }
             Self::Identity(_)
             | Self::WrongPassphrase(_)
@@ -216,7 +216,7 @@ async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Res
     let search = Search { lineage: &subject.lineage, snapshot: named(&folder, from)?, target };
     let catalogue = match Box::pin(bucket.search(&settings.prefix, &cluster, &search)).await {
         // Reading one snapshot needs no permission to list.
-        Err(error) if error.kind == store::Kind::Denied && target.is_none() => {
+        Err(error) if error.kind == store::ErrorKind::Denied && target.is_none() => {
             Catalogue::new(Vec::new(), None)
         }
         listed => listed?,
@@ -224,7 +224,7 @@ async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Res
     let is_latest = from == "latest" && target == Some(delta::RecoveryTarget::Latest);
     if catalogue.delta_files.is_none() && target.is_some() && !is_latest {
         let doing = format!("listing {}", delta::folder(&settings.prefix, &cluster));
-        return Err(store::Error::new(store::Kind::Denied, doing, "access is denied").into());
+        return Err(store::Error::new(store::ErrorKind::Denied, doing, "access is denied").into());
     }
     let choice = match catalogue.find(&search).map_err(Error::from) {
         Err(ambiguous) if !catalogue.snapshots().is_empty() => return Err(ambiguous),
@@ -280,7 +280,7 @@ fn check_name(manifest: &Manifest, name: &BackupName) -> Result<(), Error> {
     Err(Error::Renamed(format!(
         "{} was renamed: according to its manifest, cluster {} took it at {}",
         name.snapshot(),
-        host::shown(&manifest.cluster_id),
+        host::sanitize(&manifest.cluster_id),
         rfc3339(manifest.taken_ms)
     )))
 }

@@ -50,7 +50,7 @@ fn a_target_without_deltas_also_fails_the_plan_of_a_new_cluster() {
 fn errors_about_the_key_point_at_identity() {
     let store = |kind| Error::Store(store::Error::new(kind, "reading a", "b"));
     assert_eq!(
-        store(store::Kind::WrongKey).headline(),
+        store(store::ErrorKind::WrongKey).headline(),
         ("The backup cannot be decrypted", RestoreSource::IDENTITY)
     );
     assert_eq!(
@@ -58,7 +58,7 @@ fn errors_about_the_key_point_at_identity() {
         ("Invalid age identity", RestoreSource::IDENTITY)
     );
     assert_eq!(
-        store(store::Kind::Missing).headline(),
+        store(store::ErrorKind::Missing).headline(),
         ("The backup is not available", RestoreConfig::FROM)
     );
 }

@@ -70,7 +70,7 @@ fn describe(der: &[u8], issuers: &[CertificateDer<'_>]) -> Option<Certificate> {
     Some(Certificate {
         pem: pem::encode(pem::CERTIFICATE, der),
         fingerprint: sha256(der),
-        subject: host::shown(&parsed.subject().to_string()),
+        subject: host::sanitize(&parsed.subject().to_string()),
         raw_subject: parsed.subject().as_raw().to_vec(),
         public_key: parsed.public_key().raw.to_vec(),
         key_id,

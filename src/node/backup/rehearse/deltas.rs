@@ -94,7 +94,9 @@ impl RestoreTest<'_> {
                 Ok(text) => serde_json::from_slice(&text)
                     .map_err(|error| damaged(&path, &error.to_string()))?,
                 // It is encrypted to recipients.
-                Err(error) if error.kind == store::Kind::Missing => Manifest::draft("", "", "", 0),
+                Err(error) if error.kind == store::ErrorKind::Missing => {
+                    Manifest::draft("", "", "", 0)
+                }
                 Err(error) => return Err(store_failure(error)),
             };
             let identity = identity(self.job, secrets, &clients, &manifest).await?;

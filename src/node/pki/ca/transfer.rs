@@ -223,10 +223,10 @@ fn check(directory: &str, files: &Files, fingerprint: &str) -> Result<(), Failed
 fn check_same_ca(place: &Path, directory: &str, files: &Files) -> Result<(), Failed> {
     let present = bounded::read(&place.join(ROOT)).ok();
     let first = |text: &[u8]| pem::first(pem::CERTIFICATE, text);
-    let is_other = present.is_some_and(|present| {
+    let differs_from = present.is_some_and(|present| {
         files.get(ROOT).is_none_or(|new| first(new.expose()) != first(&present.bytes))
     });
-    if !is_other {
+    if !differs_from {
         return Ok(());
     }
     let message = format!("{directory} contains the keys of a different CA");

@@ -7,7 +7,7 @@ use formats::{
     backup::talos,
     etcd::member::cluster_of,
     metrics::{CERTIFICATES_FILE, Gauges, REPORT_FILE},
-    mutex::held,
+    mutex::lock_ignoring_poison,
 };
 use futures::future::join_all;
 
@@ -37,7 +37,7 @@ fn renewals(root: &Root, owner: &Owner) -> Vec<(String, String)> {
 pub(crate) fn write_certificates(root: &Root) {
     // Concurrent calls must not overwrite a later reading with an earlier one.
     static TURN: Mutex<()> = Mutex::new(());
-    let _turn = held(&TURN);
+    let _turn = lock_ignoring_poison(&TURN);
     let Ok(ledger) = Ledger::current(root) else { return };
     let mut gauges = Gauges::default();
     for (name, owner) in &ledger.owners {

@@ -5,7 +5,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 
 use super::{COPY, FILE, FORMAT, Ledger};
 use crate::files::root::Root;
@@ -21,7 +21,7 @@ pub(super) fn intact(root: &Root) -> Option<Arc<Ledger>> {
         return None;
     }
     // Held while parsing, so that concurrent callers parse only once.
-    let mut last = held(&LAST);
+    let mut last = lock_ignoring_poison(&LAST);
     if let Some((known, ledger)) = last.as_ref()
         && *known == text
     {

@@ -5,7 +5,7 @@
 
 use std::sync::{Arc, Mutex, OnceLock};
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 
 use crate::{failure::Failed, proto::failure::Kind};
 
@@ -34,7 +34,7 @@ impl<T: Clone> Batch<T> {
     }
 
     fn join(&self, units: &[String]) -> Answer<T> {
-        let mut next = held(&self.next);
+        let mut next = lock_ignoring_poison(&self.next);
         let (all, answer) = next.get_or_insert_default();
         all.extend_from_slice(units);
         Arc::clone(answer)
@@ -47,8 +47,8 @@ impl<T: Clone> Batch<T> {
         work: impl Fn(&[String]) -> Result<T, Failed>,
     ) -> Result<T, Failed> {
         let shared = answer.get_or_init(|| {
-            let _turn = held(&self.running);
-            let (all, _) = held(&self.next).take().unwrap_or_default();
+            let _turn = lock_ignoring_poison(&self.running);
+            let (all, _) = lock_ignoring_poison(&self.next).take().unwrap_or_default();
             work(&all)
         });
         match shared {

@@ -19,7 +19,7 @@ const MAX_BYTES: usize = 4 << 20;
 #[derive(Clone, Debug)]
 pub(super) struct Node {
     pub(super) at: Position,
-    pub(super) kind: Kind,
+    pub(super) kind: NodeKind,
 }
 
 /// A 1-based line and column.
@@ -30,7 +30,7 @@ pub(super) struct Position {
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum Kind {
+pub(super) enum NodeKind {
     Scalar {
         text: String,
         /// Whether the scalar is always a string: quoted, in block style, or tagged `!!str`.
@@ -47,19 +47,19 @@ impl Node {
 
     /// Whether the node is `~`, `null` or empty.
     pub(super) fn is_null(&self) -> bool {
-        matches!(&self.kind, Kind::Scalar { text, is_text: false }
+        matches!(&self.kind, NodeKind::Scalar { text, is_text: false }
             if matches!(text.as_str(), "" | "~" | "null" | "Null" | "NULL"))
     }
 
     fn is_merge(&self) -> bool {
-        matches!(&self.kind, Kind::Scalar { text, is_text: false } if text == "<<")
+        matches!(&self.kind, NodeKind::Scalar { text, is_text: false } if text == "<<")
     }
 
     fn count(&self) -> usize {
         1 + match &self.kind {
-            Kind::Scalar { .. } => 0,
-            Kind::List(items) => items.iter().map(Self::count).sum(),
-            Kind::Map(entries) => {
+            NodeKind::Scalar { .. } => 0,
+            NodeKind::List(items) => items.iter().map(Self::count).sum(),
+            NodeKind::Map(entries) => {
                 entries.iter().map(|(key, value)| key.count() + value.count()).sum()
             }
         }
@@ -67,9 +67,9 @@ impl Node {
 
     fn scalar_bytes(&self) -> usize {
         match &self.kind {
-            Kind::Scalar { text, .. } => text.len(),
-            Kind::List(items) => items.iter().map(Self::scalar_bytes).sum(),
-            Kind::Map(entries) => {
+            NodeKind::Scalar { text, .. } => text.len(),
+            NodeKind::List(items) => items.iter().map(Self::scalar_bytes).sum(),
+            NodeKind::Map(entries) => {
                 entries.iter().map(|(key, value)| key.scalar_bytes() + value.scalar_bytes()).sum()
             }
         }
@@ -217,7 +217,7 @@ impl<'a> Composer<'a> {
                 } else if style == ScalarStyle::DoubleQuoted {
                     self.escapes(span)?;
                 }
-                (anchor, Kind::Scalar { text, is_text })
+                (anchor, NodeKind::Scalar { text, is_text })
             }
             Event::SequenceStart(anchor, tag) => {
                 untagged(tag.as_deref(), "seq", at)?;
@@ -229,7 +229,7 @@ impl<'a> Composer<'a> {
                     }
                     items.push(self.node(event, span, depth + 1)?);
                 }
-                (anchor, Kind::List(items))
+                (anchor, NodeKind::List(items))
             }
             Event::MappingStart(anchor, tag) => {
                 untagged(tag.as_deref(), "map", at)?;
@@ -243,7 +243,7 @@ impl<'a> Composer<'a> {
                     let (event, span) = self.next()?;
                     entries.push((key, self.node(event, span, depth + 1)?));
                 }
-                (anchor, Kind::Map(merged(unique(entries)?)?))
+                (anchor, NodeKind::Map(merged(unique(entries)?)?))
             }
             _ => return Err(at.error_here("unexpected end of document")),
         };
@@ -288,7 +288,7 @@ fn untagged(tag: Option<&Tag>, own: &str, at: Position) -> Result<(), ParseError
 fn unique(entries: Vec<(Node, Node)>) -> Result<Vec<(Node, Node)>, ParseError> {
     let mut actual: BTreeMap<&str, usize> = BTreeMap::new();
     for (key, _) in &entries {
-        let Kind::Scalar { text, .. } = &key.kind else {
+        let NodeKind::Scalar { text, .. } = &key.kind else {
             return Err(key.error_here("a key must not be a list or a mapping"));
         };
         if let Some(line) = actual.insert(text, key.at.line) {
@@ -303,12 +303,12 @@ fn merged(entries: Vec<(Node, Node)>) -> Result<Vec<(Node, Node)>, ParseError> {
     let (merges, mut own): (Vec<_>, Vec<_>) =
         entries.into_iter().partition(|(key, _)| key.is_merge());
     let sources = merges.into_iter().flat_map(|(_, value)| match value.kind {
-        Kind::List(items) => items,
+        NodeKind::List(items) => items,
         _ => vec![value],
     });
     for source in sources {
         let at = source.at;
-        let Kind::Map(more) = source.kind else {
+        let NodeKind::Map(more) = source.kind else {
             return Err(at.error_here("the value of << must be a mapping or a list of mappings"));
         };
         for (key, value) in more {
@@ -323,5 +323,5 @@ fn merged(entries: Vec<(Node, Node)>) -> Result<Vec<(Node, Node)>, ParseError> {
 
 fn same_key(left: &Node, right: &Node) -> bool {
     matches!((&left.kind, &right.kind),
-        (Kind::Scalar { text: left, .. }, Kind::Scalar { text: right, .. }) if left == right)
+        (NodeKind::Scalar { text: left, .. }, NodeKind::Scalar { text: right, .. }) if left == right)
 }

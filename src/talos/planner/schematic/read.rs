@@ -4,7 +4,7 @@ use planning::config::suggestion::nearest;
 
 use super::{
     Bootloader, EnrollKeys, InvalidSchematic, Meta, Overlay, ParseError, Schematic, Value,
-    node::{self, Kind, Node},
+    node::{self, Node, NodeKind},
     plain::{self, Plain},
 };
 
@@ -135,7 +135,7 @@ impl Reader {
         if node.is_null() {
             return;
         }
-        let Kind::Map(entries) = &node.kind else {
+        let NodeKind::Map(entries) = &node.kind else {
             return self.mistyped(node, &format!("{what} must be a mapping"));
         };
         for (key, value) in entries {
@@ -155,7 +155,7 @@ impl Reader {
     fn list<T>(&mut self, node: &Node, mut item: impl FnMut(&mut Self, &Node) -> T) -> Vec<T> {
         match &node.kind {
             _ if node.is_null() => Vec::new(),
-            Kind::List(items) => items
+            NodeKind::List(items) => items
                 .iter()
                 .map(|node| {
                     if node.is_null() {
@@ -180,7 +180,7 @@ impl Reader {
     fn text(&mut self, node: &Node) -> String {
         match &node.kind {
             _ if node.is_null() => String::new(),
-            Kind::Scalar { text, .. } => text.clone(),
+            NodeKind::Scalar { text, .. } => text.clone(),
             _ => {
                 self.mistyped(node, "expected a string");
                 String::new()
@@ -189,7 +189,7 @@ impl Reader {
     }
 
     fn bool(&mut self, node: &Node) -> bool {
-        if let Kind::Scalar { text, is_text } = &node.kind {
+        if let NodeKind::Scalar { text, is_text } = &node.kind {
             if !is_text && let Plain::Bool(value) = plain::resolve(text) {
                 return value;
             }
@@ -209,7 +209,7 @@ impl Reader {
         if node.is_null() {
             return 0;
         }
-        if let Kind::Scalar { text, is_text: false } = &node.kind {
+        if let NodeKind::Scalar { text, is_text: false } = &node.kind {
             let number = match plain::resolve(text) {
                 Plain::Int(number) => u64::try_from(number).ok(),
                 Plain::Uint(number) => Some(number),
@@ -247,7 +247,7 @@ impl Reader {
         if node.is_null() {
             return Vec::new();
         }
-        let Kind::Map(entries) = &node.kind else {
+        let NodeKind::Map(entries) = &node.kind else {
             self.mistyped(node, "options must be a mapping");
             return Vec::new();
         };
@@ -263,8 +263,8 @@ impl Reader {
 
     fn value(&mut self, node: &Node) -> Value {
         match &node.kind {
-            Kind::Scalar { text, is_text: true } => Value::Text(text.clone()),
-            Kind::Scalar { text, .. } => match plain::resolve(text) {
+            NodeKind::Scalar { text, is_text: true } => Value::Text(text.clone()),
+            NodeKind::Scalar { text, .. } => match plain::resolve(text) {
                 Plain::Null => Value::Null,
                 Plain::Bool(value) => Value::Bool(value),
                 Plain::Int(number) => Value::Int(number),
@@ -273,8 +273,10 @@ impl Reader {
                 Plain::Timestamp(text) => Value::Timestamp(text),
                 Plain::Text => Value::Text(text.clone()),
             },
-            Kind::List(items) => Value::List(items.iter().map(|item| self.value(item)).collect()),
-            Kind::Map(entries) => {
+            NodeKind::List(items) => {
+                Value::List(items.iter().map(|item| self.value(item)).collect())
+            }
+            NodeKind::Map(entries) => {
                 let mut found: Vec<(Value, Value)> = Vec::new();
                 for (key, value) in entries {
                     let name = self.value(key);
@@ -291,9 +293,9 @@ impl Reader {
 
     fn mistyped(&mut self, node: &Node, expected: &str) {
         let found = match &node.kind {
-            Kind::Scalar { text, .. } => format!("\"{text}\""),
-            Kind::List(_) => "a list".to_owned(),
-            Kind::Map(_) => "a mapping".to_owned(),
+            NodeKind::Scalar { text, .. } => format!("\"{text}\""),
+            NodeKind::List(_) => "a list".to_owned(),
+            NodeKind::Map(_) => "a mapping".to_owned(),
         };
         self.errors.push(node.error_here(format!("{expected}, not {found}")));
     }
@@ -301,7 +303,7 @@ impl Reader {
 
 fn key_text(node: &Node) -> &str {
     match &node.kind {
-        Kind::Scalar { text, .. } => text,
+        NodeKind::Scalar { text, .. } => text,
         _ => "",
     }
 }

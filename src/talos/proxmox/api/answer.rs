@@ -7,7 +7,7 @@ use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::Value;
 
 use crate::{
-    Kind,
+    ErrorKind,
     api::refusal::{self, Subject},
 };
 
@@ -31,9 +31,9 @@ struct Envelope {
 
 impl Answer {
     /// Deserializes the `data` field.
-    pub(crate) fn read<T: DeserializeOwned>(self) -> Result<T, Kind> {
+    pub(crate) fn read<T: DeserializeOwned>(self) -> Result<T, ErrorKind> {
         serde_json::from_value(self.data)
-            .map_err(|error| Kind::Answer { message: error.to_string() })
+            .map_err(|error| ErrorKind::Answer { message: error.to_string() })
     }
 }
 
@@ -60,7 +60,7 @@ async fn read_body(mut response: reqwest::Response) -> Result<Option<Vec<u8>>, r
 pub(crate) async fn receive(
     response: reqwest::Response,
     subject: Subject<'_>,
-) -> Result<Result<Answer, Kind>, reqwest::Error> {
+) -> Result<Result<Answer, ErrorKind>, reqwest::Error> {
     let status = response.status();
     // hyper keeps the reason phrase only if it is nonstandard, in which case it is Proxmox's error
     // message.
@@ -74,7 +74,7 @@ pub(crate) async fn receive(
         Ok(None) | Err(_) if !status.is_success() => Vec::new(),
         Ok(None) => {
             let message = format!("it is longer than {MAX_RESPONSE_BYTES} bytes");
-            return Ok(Err(Kind::Answer { message }));
+            return Ok(Err(ErrorKind::Answer { message }));
         }
         Err(error) => return Err(error),
     };
@@ -82,7 +82,7 @@ pub(crate) async fn receive(
     if status.is_success() {
         return Ok(envelope
             .map(|envelope| Answer { data: envelope.data, total: envelope.total })
-            .map_err(|error| Kind::Answer {
+            .map_err(|error| ErrorKind::Answer {
                 message: format!("{} bytes that are not JSON: {error}", bytes.len()),
             }));
     }

@@ -16,7 +16,7 @@ use std::{
 };
 
 use bytes::{Bytes, BytesMut};
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use http_body::{Body, Frame, SizeHint};
 use tokio::io::{AsyncRead, ReadBuf};
 
@@ -42,7 +42,7 @@ impl Meter {
 
     /// Takes the source's read error. The HTTP client reports only that the body failed.
     pub(crate) fn fault(&self) -> Option<io::Error> {
-        held(&self.fault).take()
+        lock_ignoring_poison(&self.fault).take()
     }
 }
 
@@ -107,7 +107,7 @@ impl FileBody {
 
     fn fail(&self, error: io::Error) -> io::Error {
         let copy = io::Error::new(error.kind(), error.to_string());
-        *held(&self.meter.fault) = Some(error);
+        *lock_ignoring_poison(&self.meter.fault) = Some(error);
         copy
     }
 }

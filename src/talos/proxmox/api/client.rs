@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use tracing::debug;
 
 use crate::{
-    Error, Kind, Setting, Settings,
+    Error, ErrorKind, Setting, Settings,
     api::{
         answer::{self, Answer},
         body::FileBody,
@@ -55,7 +55,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`Kind::Settings`] for an invalid endpoint, CA or token.
+    /// [`ErrorKind::Settings`] for an invalid endpoint, CA or token.
     pub fn new(settings: Settings) -> Result<Self, Error> {
         let failed = |endpoint: &str, kind| Error::new("create the client", endpoint, kind);
         let open =
@@ -90,7 +90,7 @@ impl Client {
         &self,
         operation: impl Into<String>,
         node: Option<&str>,
-        kind: Kind,
+        kind: ErrorKind,
     ) -> Error {
         Error::new(operation, &self.endpoint(node).base, kind)
     }
@@ -129,7 +129,10 @@ impl Client {
             match self.send(call).await {
                 Err(error)
                     if attempt < pace.attempts
-                        && matches!(error.kind(), Kind::Unreachable { connected: false, .. }) =>
+                        && matches!(
+                            error.kind(),
+                            ErrorKind::Unreachable { connected: false, .. }
+                        ) =>
                 {
                     attempt += 1;
                     delays.wait().await;
@@ -152,11 +155,11 @@ impl Client {
                 .await
                 .map_err(failed)?;
             match result {
-                Err(Kind::Unauthorized { .. }) if refused.is_none() && auth.is_renewable() => {
+                Err(ErrorKind::Unauthorized { .. }) if refused.is_none() && auth.is_renewable() => {
                     refused = Some(auth);
                 }
-                Err(Kind::Unauthorized { message }) if refused.is_some() => {
-                    return Err(failed(Kind::Expired { message }));
+                Err(ErrorKind::Unauthorized { message }) if refused.is_some() => {
+                    return Err(failed(ErrorKind::Expired { message }));
                 }
                 result => return result.map_err(failed),
             }
@@ -187,7 +190,7 @@ impl Client {
             .login
             .auth(refused, login)
             .await
-            .map_err(|kind: Kind| Error::new("log in", &endpoint.base, kind))
+            .map_err(|kind: ErrorKind| Error::new("log in", &endpoint.base, kind))
     }
 
     /// Sends one request. The outer error is a connection error.
@@ -199,7 +202,7 @@ impl Client {
         headers: header::HeaderMap,
         form: Option<String>,
         subject: Subject<'_>,
-    ) -> Result<Result<Answer, Kind>, Kind> {
+    ) -> Result<Result<Answer, ErrorKind>, ErrorKind> {
         let started = Instant::now();
         let timeout = self.settings().answer_timeout;
         let mut request = endpoint
@@ -235,7 +238,7 @@ impl Client {
         auth: &Auth,
         body: FileBody,
         subject: Subject<'_>,
-    ) -> Result<Result<Answer, Kind>, Kind> {
+    ) -> Result<Result<Answer, ErrorKind>, ErrorKind> {
         let endpoint = self.endpoint(Some(node));
         let never = Duration::MAX;
         let response = endpoint
@@ -252,8 +255,9 @@ impl Client {
 }
 
 impl Endpoint {
-    fn new(address: &str, settings: &Settings) -> Result<Self, Kind> {
-        let unusable = |message: String| Kind::Settings { setting: Setting::Endpoint, message };
+    fn new(address: &str, settings: &Settings) -> Result<Self, ErrorKind> {
+        let unusable =
+            |message: String| ErrorKind::Settings { setting: Setting::Endpoint, message };
         let url = Url::parse(address)
             .map_err(|error| unusable(format!("{address:?} is not a valid endpoint: {error}")))?;
         if url.scheme() != "https" {
@@ -293,7 +297,7 @@ fn is_loopback(url: &Url) -> bool {
     host == "localhost" || bare.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
-fn connection_kind(error: &reqwest::Error, timeout: Duration) -> Kind {
+fn connection_kind(error: &reqwest::Error, timeout: Duration) -> ErrorKind {
     if let Some(untrusted) = trust::find_untrusted(error) {
         return untrusted.into();
     }
@@ -303,7 +307,7 @@ fn connection_kind(error: &reqwest::Error, timeout: Duration) -> Kind {
     } else {
         chain(error)
     };
-    Kind::Unreachable { message, connected }
+    ErrorKind::Unreachable { message, connected }
 }
 
 /// Joins the error's sources, omitting the URL and duplicate messages.

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::{ContentKind, Kind, Missing};
+use crate::{ContentKind, ErrorKind, Missing};
 
 /// The objects that a request refers to, for its errors.
 #[derive(Clone, Copy, Debug, Default)]
@@ -20,40 +20,42 @@ pub(crate) fn kind(
     message: &str,
     errors: BTreeMap<String, String>,
     subject: Subject<'_>,
-) -> Kind {
+) -> ErrorKind {
     let message = message.trim().to_owned();
     match status {
-        401 if message.contains("expired") => Kind::Expired { message },
-        401 => Kind::Unauthorized { message },
+        401 if message.contains("expired") => ErrorKind::Expired { message },
+        401 => ErrorKind::Unauthorized { message },
         403 => forbidden(&message),
         400 if errors.get("storage").is_some_and(|text| text.contains("No such storage")) => {
-            Kind::NotFound { message: format!("storage {} does not exist", subject.storage) }
+            ErrorKind::NotFound { message: format!("storage {} does not exist", subject.storage) }
         }
-        400 => Kind::Parameter {
+        400 => ErrorKind::Parameter {
             fields: errors.into_iter().map(|(name, text)| (name, text.trim().to_owned())).collect(),
             message,
         },
-        404 => Kind::NotFound { message },
-        _ => classify_exception(&message, subject).unwrap_or(Kind::Server { status, message }),
+        404 => ErrorKind::NotFound { message },
+        _ => classify_exception(&message, subject).unwrap_or(ErrorKind::Server { status, message }),
     }
 }
 
 /// Classifies an exception message from a status line or a task.
-pub(crate) fn classify_exception(message: &str, subject: Subject<'_>) -> Option<Kind> {
+pub(crate) fn classify_exception(message: &str, subject: Subject<'_>) -> Option<ErrorKind> {
     let message = message.trim();
     let owned = || message.to_owned();
     if is_no_space(message) {
-        return Some(Kind::NoSpace { message: owned() });
+        return Some(ErrorKind::NoSpace { message: owned() });
     }
     if let Some((got, expected)) = checksum(message) {
-        return Some(Kind::Checksum { got, expected });
+        return Some(ErrorKind::Checksum { got, expected });
     }
     if message.starts_with("hostname lookup") {
-        return Some(Kind::NotFound { message: format!("node {} does not exist", subject.node) });
+        return Some(ErrorKind::NotFound {
+            message: format!("node {} does not exist", subject.node),
+        });
     }
     if message.starts_with("storage '") {
         if message.ends_with("does not exist") {
-            return Some(Kind::NotFound { message: owned() });
+            return Some(ErrorKind::NotFound { message: owned() });
         }
         let off = ["is disabled", "is not available on node", "is not online"];
         if off.iter().any(|words| message.contains(words)) {
@@ -68,7 +70,7 @@ pub(crate) fn classify_exception(message: &str, subject: Subject<'_>) -> Option<
     let content = subject.content?;
     let wrong =
         ["can't upload to storage type", "does not support", "is not configured for content-type"];
-    wrong.iter().any(|words| message.contains(words)).then(|| Kind::ContentType {
+    wrong.iter().any(|words| message.contains(words)).then(|| ErrorKind::ContentType {
         storage: subject.storage.to_owned(),
         content,
         message: owned(),
@@ -76,7 +78,7 @@ pub(crate) fn classify_exception(message: &str, subject: Subject<'_>) -> Option<
 }
 
 /// Classifies a failed task by its status, or else by the last lines of its log.
-pub(crate) fn of_task(status: &str, log: &[String], subject: Subject<'_>) -> Option<Kind> {
+pub(crate) fn of_task(status: &str, log: &[String], subject: Subject<'_>) -> Option<ErrorKind> {
     std::iter::once(status)
         .chain(log.iter().rev().map(String::as_str))
         .find_map(|message| classify_exception(message, subject))
@@ -108,8 +110,8 @@ fn checksum(message: &str) -> Option<(String, String)> {
     Some((got.to_owned(), expected.to_owned()))
 }
 
-fn storage_unavailable(message: &str, subject: Subject<'_>) -> Kind {
-    Kind::StorageUnavailable {
+fn storage_unavailable(message: &str, subject: Subject<'_>) -> ErrorKind {
+    ErrorKind::StorageUnavailable {
         storage: subject.storage.to_owned(),
         node: subject.node.to_owned(),
         message: message.to_owned(),
@@ -117,12 +119,12 @@ fn storage_unavailable(message: &str, subject: Subject<'_>) -> Kind {
 }
 
 /// `Permission check failed (/storage/x, Datastore.Audit|Datastore.AllocateSpace)`.
-fn forbidden(message: &str) -> Kind {
+fn forbidden(message: &str) -> ErrorKind {
     let named = message
         .split_once('(')
         .and_then(|(_, rest)| rest.strip_suffix(')'))
         .and_then(|inner| inner.split_once(", "));
-    Kind::Forbidden(match named {
+    ErrorKind::Forbidden(match named {
         Some((path, privileges)) => Missing {
             privileges: privileges
                 .split(['|', ','])
@@ -150,7 +152,7 @@ mod tests {
 
     #[test]
     fn a_403_names_privilege_and_path() {
-        let Kind::Forbidden(Missing { privileges, path }) = forbidden(
+        let ErrorKind::Forbidden(Missing { privileges, path }) = forbidden(
             "Permission check failed (/storage/x, Datastore.Audit|Datastore.AllocateSpace)",
         ) else {
             panic!("a refusal");

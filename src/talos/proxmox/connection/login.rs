@@ -6,7 +6,7 @@ use reqwest::header::{AUTHORIZATION, COOKIE, HeaderMap, HeaderName, HeaderValue}
 use serde::Deserialize;
 use tokio::sync::Mutex;
 
-use crate::{Credentials, Kind, Secret, Setting, encode};
+use crate::{Credentials, ErrorKind, Secret, Setting, encode};
 
 /// When a ticket is renewed. Tickets are valid for two hours (`pveum.adoc`), which leaves a margin
 /// for long requests.
@@ -76,7 +76,7 @@ struct Held {
 }
 
 impl Login {
-    pub(crate) fn new(credentials: Credentials) -> Result<Self, Kind> {
+    pub(crate) fn new(credentials: Credentials) -> Result<Self, ErrorKind> {
         if let Credentials::Token(token) = &credentials {
             check_token(token)?;
         }
@@ -92,7 +92,7 @@ impl Login {
     ) -> Result<Auth, E>
     where
         F: Future<Output = Result<TicketAnswer, E>>,
-        E: From<Kind>,
+        E: From<ErrorKind>,
     {
         let (user, password) = match &self.credentials {
             Credentials::Token(token) => {
@@ -112,7 +112,7 @@ impl Login {
         let form = encode::form(&[("username", user), ("password", password.expose())]);
         let answer = obtain(form).await?;
         if answer.needs_second_factor != 0 {
-            return Err(Kind::SecondFactor.into());
+            return Err(ErrorKind::SecondFactor.into());
         }
         held.serial += 1;
         let ticket = Secret::new(encode::percent(&answer.ticket));
@@ -133,7 +133,7 @@ fn serial(auth: &Auth) -> Option<u64> {
     }
 }
 
-fn check_token(token: &Secret) -> Result<(), Kind> {
+fn check_token(token: &Secret) -> Result<(), ErrorKind> {
     let text = token.expose();
     let shaped = text.split_once('=').is_some_and(|(id, value)| {
         !value.is_empty()
@@ -142,15 +142,15 @@ fn check_token(token: &Secret) -> Result<(), Kind> {
     if shaped {
         Ok(())
     } else {
-        Err(Kind::Settings {
+        Err(ErrorKind::Settings {
             setting: Setting::Credentials,
             message: "an API token has the form USER@REALM!TOKENID=UUID".to_owned(),
         })
     }
 }
 
-fn sensitive(text: &str) -> Result<HeaderValue, Kind> {
-    let mut value = HeaderValue::from_str(text).map_err(|_| Kind::Settings {
+fn sensitive(text: &str) -> Result<HeaderValue, ErrorKind> {
+    let mut value = HeaderValue::from_str(text).map_err(|_| ErrorKind::Settings {
         setting: Setting::Credentials,
         message: "the credentials contain characters that are not allowed in an HTTP header"
             .to_owned(),

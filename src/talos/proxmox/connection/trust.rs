@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rustls::ClientConfig;
 
-use crate::{Fingerprint, Kind, Setting, Trust};
+use crate::{ErrorKind, Fingerprint, Setting, Trust};
 
 /// A rejected certificate. It passes through the TLS and HTTP libraries as an error source.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -15,7 +15,7 @@ pub(crate) enum Untrusted {
     Certificate { presented: Fingerprint, message: String },
 }
 
-impl From<Untrusted> for Kind {
+impl From<Untrusted> for ErrorKind {
     fn from(untrusted: Untrusted) -> Self {
         match untrusted {
             Untrusted::Fingerprint { presented } => Self::Fingerprint { presented },
@@ -30,9 +30,9 @@ impl From<Untrusted> for Kind {
 ///
 /// # Errors
 ///
-/// [`Kind::Settings`] for an invalid CA or an empty list of fingerprints.
-pub(crate) fn config(trust: &Trust) -> Result<ClientConfig, Kind> {
-    let invalid = |message| Kind::Settings { setting: Setting::Trust, message };
+/// [`ErrorKind::Settings`] for an invalid CA or an empty list of fingerprints.
+pub(crate) fn config(trust: &Trust) -> Result<ClientConfig, ErrorKind> {
+    let invalid = |message| ErrorKind::Settings { setting: Setting::Trust, message };
     let roots = trust::store(match trust {
         Trust::Fingerprints(expected) if expected.is_empty() => {
             return Err(invalid("the list of trusted fingerprints is empty".to_owned()));

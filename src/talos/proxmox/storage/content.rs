@@ -4,7 +4,7 @@ use serde::Deserialize;
 use tracing::debug;
 
 use crate::{
-    Client, ContentKind, Error, Kind,
+    Client, ContentKind, Error, ErrorKind,
     api::{call::Call, refusal::Subject},
     storage::status,
 };
@@ -27,7 +27,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`Kind::NotFound`] for an unknown storage or node. Any other error leaves the content
+    /// [`ErrorKind::NotFound`] for an unknown storage or node. Any other error leaves the content
     /// unknown.
     pub async fn list(
         &self,
@@ -95,7 +95,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`Kind::NotListed`] or [`Kind::Size`] when the polls are exhausted.
+    /// [`ErrorKind::NotListed`] or [`ErrorKind::Size`] when the polls are exhausted.
     pub async fn read_back(
         &self,
         node: &str,
@@ -117,8 +117,8 @@ impl Client {
             if polls >= pace.read_back_polls {
                 let volume_id = content.volume_id(storage, file_name);
                 let kind = match found {
-                    None => Kind::NotListed { volume_id },
-                    Some(volume) => Kind::Size {
+                    None => ErrorKind::NotListed { volume_id },
+                    Some(volume) => ErrorKind::Size {
                         volume_id,
                         found_bytes: volume.size_bytes,
                         expected_bytes: size_bytes.unwrap_or_default(),

@@ -6,7 +6,7 @@ use serde::{Deserialize, Deserializer, de};
 use serde_json::Value;
 
 use crate::{
-    Client, ContentKind, Error, Kind,
+    Client, ContentKind, Error, ErrorKind,
     api::{call::Call, refusal::Subject},
 };
 
@@ -47,7 +47,7 @@ impl StorageStatus {
     ///
     /// # Errors
     ///
-    /// [`Kind::StorageUnavailable`], [`Kind::ContentType`] or [`Kind::NoSpace`].
+    /// [`ErrorKind::StorageUnavailable`], [`ErrorKind::ContentType`] or [`ErrorKind::NoSpace`].
     pub fn check(
         &self,
         node: &str,
@@ -55,8 +55,8 @@ impl StorageStatus {
         content: ContentKind,
         size_bytes: u64,
         replaced_bytes: u64,
-    ) -> Result<(), Kind> {
-        let off = |message: &str| Kind::StorageUnavailable {
+    ) -> Result<(), ErrorKind> {
+        let off = |message: &str| ErrorKind::StorageUnavailable {
             storage: storage.to_owned(),
             node: node.to_owned(),
             message: message.to_owned(),
@@ -66,7 +66,7 @@ impl StorageStatus {
         }
         if !self.holds(content) {
             let contents: Vec<_> = self.contents.iter().map(String::as_str).collect();
-            return Err(Kind::ContentType {
+            return Err(ErrorKind::ContentType {
                 storage: storage.to_owned(),
                 content,
                 message: format!("it has type {} and allows {}", self.kind, contents.join(", ")),
@@ -76,7 +76,7 @@ impl StorageStatus {
             return Err(off("it is not active"));
         }
         if self.total_bytes > 0 && self.available_bytes + replaced_bytes < size_bytes {
-            return Err(Kind::NoSpace {
+            return Err(ErrorKind::NoSpace {
                 message: format!(
                     "{size_bytes} bytes are needed on storage {storage} of node {node}, but {} \
                      are free",
@@ -93,7 +93,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`Kind::NotFound`] for an unknown storage or node. Any other error leaves the status
+    /// [`ErrorKind::NotFound`] for an unknown storage or node. Any other error leaves the status
     /// unknown.
     pub async fn storage_status(&self, node: &str, storage: &str) -> Result<StorageStatus, Error> {
         let call = Call::get(

@@ -5,7 +5,7 @@ use tokio::time::{Instant, timeout_at};
 use tracing::debug;
 
 use crate::{
-    Client, Error, Kind, Upid,
+    Client, Error, ErrorKind, Upid,
     api::{call::Call, refusal},
 };
 
@@ -48,7 +48,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`Kind::Task`] with the end of the log, [`Kind::Deadline`], or [`Kind::NotFound`] if Proxmox
+    /// [`ErrorKind::Task`] with the end of the log, [`ErrorKind::Deadline`], or [`ErrorKind::NotFound`] if Proxmox
     /// lost the task.
     pub async fn follow(&self, upid: &Upid, deadline: Instant) -> Result<Finished, Error> {
         self.follow_with(upid, deadline, |_| {}).await
@@ -63,7 +63,7 @@ impl Client {
     ) -> Result<Finished, Error> {
         let waiting = self.poll(upid, percent);
         timeout_at(deadline, waiting).await.unwrap_or_else(|_| {
-            let kind = Kind::Deadline { waiting_for: format!("task {upid}") };
+            let kind = ErrorKind::Deadline { waiting_for: format!("task {upid}") };
             Err(self.error(operation(upid), Some(upid.node()), kind))
         })
     }
@@ -89,15 +89,15 @@ impl Client {
                 }
                 Err(error) => match error.kind() {
                     // A task's log file appears shortly after its ID is returned.
-                    Kind::Parameter { fields, .. }
+                    ErrorKind::Parameter { fields, .. }
                         if refusal::is_unknown_task(fields)
                             && unknown < pace.unknown_task_polls =>
                     {
                         unknown += 1;
                     }
-                    Kind::Parameter { fields, .. } if refusal::is_unknown_task(fields) => {
+                    ErrorKind::Parameter { fields, .. } if refusal::is_unknown_task(fields) => {
                         let message = format!("the node has no task {upid}");
-                        return Err(failed(Kind::NotFound { message }));
+                        return Err(failed(ErrorKind::NotFound { message }));
                     }
                     _ if error.is_transient() && failed_polls < MAX_FAILED_POLLS => {
                         failed_polls += 1;
@@ -129,7 +129,7 @@ impl Client {
         if status.starts_with("WARNINGS:") {
             return Ok(Finished { upid: upid.clone(), warnings: log });
         }
-        let kind = Kind::Task { upid: upid.clone(), status, log };
+        let kind = ErrorKind::Task { upid: upid.clone(), status, log };
         Err(self.error(operation(upid), Some(upid.node()), kind))
     }
 

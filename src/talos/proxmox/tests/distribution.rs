@@ -1,7 +1,7 @@
 //! One file to several storages.
 
 use proxmox::{
-    ContentKind, Distribution, Kind, NodeStorage, Outcome as Placing, Transfer, distribute,
+    ContentKind, Distribution, ErrorKind, NodeStorage, Outcome as Placing, Transfer, distribute,
 };
 use proxmox_server::{Effect, Fault, Files};
 
@@ -137,7 +137,7 @@ async fn does_not_retry_a_source_error_on_other_nodes() {
     assert_eq!(outcomes.len(), 3);
     for outcome in &outcomes {
         let error = outcome.result.as_ref().expect_err("it ends early");
-        assert!(matches!(error.kind(), Kind::Source { .. }), "{}", describe(error));
+        assert!(matches!(error.kind(), ErrorKind::Source { .. }), "{}", describe(error));
     }
     assert!(server.count("POST", "/upload") <= 1);
 }

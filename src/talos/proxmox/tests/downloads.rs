@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use proxmox::{Client, ContentKind, Download, Error, Kind, Volume, Watch};
+use proxmox::{Client, ContentKind, Download, Error, ErrorKind, Volume, Watch};
 use proxmox_server::{Files, TaskEnd};
 
 use crate::support::{Outcome, client, describe, later, noise, read, server, sha256};
@@ -63,7 +63,7 @@ async fn keeps_an_identical_file_and_rejects_a_different_one() -> Outcome {
         let error = fetch(&client, &request).await.expect_err("another file is there");
         assert!(
             matches!(
-                error.kind(), Kind::Exists { volume_id, .. } if volume_id == "local:iso/x.iso"
+                error.kind(), ErrorKind::Exists { volume_id, .. } if volume_id == "local:iso/x.iso"
             ),
             "{}",
             describe(&error)
@@ -85,7 +85,7 @@ async fn discards_a_download_with_the_wrong_checksum() -> Outcome {
     let mut request = download(files.url("x.iso"));
     request.sha256 = Some(sha256(b"content"));
     let error = fetch(&client(&server), &request).await.expect_err("the checksum differs");
-    assert!(matches!(error.kind(), Kind::Checksum { .. }), "{}", describe(&error));
+    assert!(matches!(error.kind(), ErrorKind::Checksum { .. }), "{}", describe(&error));
     assert!(server.files().is_empty());
     Ok(())
 }
@@ -105,7 +105,7 @@ async fn reports_a_bad_url() -> Outcome {
     let mut request = download(files.url("x"));
     request.url = "ftp://127.0.0.1/x".to_owned();
     let error = fetch(&client(&server), &request).await.expect_err("it is no such URL");
-    let Kind::Parameter { fields, .. } = error.kind() else {
+    let ErrorKind::Parameter { fields, .. } = error.kind() else {
         panic!("{}", describe(&error));
     };
     assert!(fields.contains_key("url"));
@@ -119,7 +119,7 @@ async fn an_interrupted_download_leaves_nothing() -> Outcome {
     server.end_task("download", TaskEnd::Halfway("Read error at byte 524288".to_owned()));
     let error =
         fetch(&client(&server), &download(files.url("x.iso"))).await.expect_err("it breaks");
-    assert!(matches!(error.kind(), Kind::Task { .. }), "{}", describe(&error));
+    assert!(matches!(error.kind(), ErrorKind::Task { .. }), "{}", describe(&error));
     assert!(server.files().is_empty());
     Ok(())
 }

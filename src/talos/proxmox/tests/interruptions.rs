@@ -8,7 +8,7 @@ use std::{
     },
 };
 
-use proxmox::{Kind, Leftover, Source};
+use proxmox::{ErrorKind, Leftover, Source};
 use proxmox_server::{Effect, Fault, Spec, TaskEnd};
 use tokio::io::AsyncReadExt as _;
 
@@ -26,7 +26,7 @@ async fn an_interrupted_upload_fails_and_leaves_nothing() -> Outcome {
         .upload(&upload("pve01", "local", "x.iso"), &source(&noise(SIZE)), None)
         .await
         .expect_err("it is cut");
-    let Kind::Interrupted { sent_bytes, total_bytes, .. } = error.kind() else {
+    let ErrorKind::Interrupted { sent_bytes, total_bytes, .. } = error.kind() else {
         panic!("{}", describe(&error));
     };
     assert!(*sent_bytes >= 1 << 19 && *total_bytes == SIZE as u64);
@@ -55,7 +55,7 @@ async fn restarts_an_interrupted_upload_up_to_the_limit() -> Outcome {
         .upload(&request, &source(&bytes), None)
         .await
         .expect_err("it is cut each time");
-    assert!(matches!(error.kind(), Kind::Interrupted { .. }), "{}", describe(&error));
+    assert!(matches!(error.kind(), ErrorKind::Interrupted { .. }), "{}", describe(&error));
     assert_eq!(server.count("POST", "/upload"), 3);
     Ok(())
 }
@@ -87,7 +87,7 @@ async fn reports_leftovers_after_a_lost_response() {
         .upload(&upload("pve01", "local", "x.iso"), &source(b"content"), None)
         .await
         .expect_err("the answer is lost");
-    assert!(matches!(error.kind(), Kind::Interrupted { .. }), "{}", describe(&error));
+    assert!(matches!(error.kind(), ErrorKind::Interrupted { .. }), "{}", describe(&error));
     // The copy task may have finished by now, or may not have started.
     let whole = Leftover::Remains("local:iso/x.iso".to_owned());
     assert!([whole, Leftover::Nothing].contains(error.left()), "{}", describe(&error));
@@ -102,7 +102,7 @@ async fn a_copy_that_fails_halfway_leaves_nothing_on_newer_versions() {
         .upload(&upload("pve01", "local", "x.iso"), &source(&noise(SIZE)), None)
         .await
         .expect_err("it fails");
-    let Kind::Task { status, log, .. } = error.kind() else {
+    let ErrorKind::Task { status, log, .. } = error.kind() else {
         panic!("{}", describe(&error));
     };
     assert_eq!(status, "import failed: cp: error writing: Input/output error");
@@ -159,7 +159,7 @@ async fn a_checksum_mismatch_leaves_the_storage_unchanged() -> Outcome {
     request.is_replacing = true;
     let error =
         client(&server).upload(&request, &lying, None).await.expect_err("the checksum differs");
-    let Kind::Checksum { got, expected } = error.kind() else {
+    let ErrorKind::Checksum { got, expected } = error.kind() else {
         panic!("{}", describe(&error));
     };
     assert_eq!((got, expected), (&sha256(b"CONTENT"), &sha256(b"content")));
@@ -183,7 +183,7 @@ async fn reports_a_disk_that_fills_up_during_the_copy() {
         .upload(&upload("pve01", "local", "x.iso"), &source, None)
         .await
         .expect_err("it is full");
-    assert!(matches!(error.kind(), Kind::NoSpace { .. }), "{}", describe(&error));
+    assert!(matches!(error.kind(), ErrorKind::NoSpace { .. }), "{}", describe(&error));
     assert!(error.hint().contains("/var/tmp"));
 }
 
@@ -198,8 +198,8 @@ async fn a_short_or_unreadable_source_is_not_retried() {
         .upload(&upload("pve01", "local", "x.iso"), &early, None)
         .await
         .expect_err("it ends early");
-    assert!(matches!(error.kind(), Kind::Source { .. }), "{}", describe(&error));
-    let Kind::Source { source } = error.kind() else {
+    assert!(matches!(error.kind(), ErrorKind::Source { .. }), "{}", describe(&error));
+    let ErrorKind::Source { source } = error.kind() else {
         unreachable!("matched above");
     };
     assert_eq!(source.to_string(), format!("it ends {} bytes early", SIZE - (1 << 20)));
@@ -215,7 +215,7 @@ async fn a_short_or_unreadable_source_is_not_retried() {
         .upload(&request, &Source::clone(&missing), None)
         .await
         .expect_err("the file is missing");
-    assert!(matches!(error.kind(), Kind::Source { .. }), "{}", describe(&error));
+    assert!(matches!(error.kind(), ErrorKind::Source { .. }), "{}", describe(&error));
     assert_eq!(opened.load(Ordering::SeqCst), 1);
     until("the server has cleaned up", || server.files().is_empty()).await;
 }
@@ -231,7 +231,7 @@ async fn a_stalled_upload_times_out() {
         .upload(&upload("pve01", "local", "x.iso"), &source(&noise(32 << 20)), None)
         .await
         .expect_err("the server does not read");
-    let Kind::Interrupted { sent_bytes, total_bytes, message } = error.kind() else {
+    let ErrorKind::Interrupted { sent_bytes, total_bytes, message } = error.kind() else {
         panic!("{}", describe(&error));
     };
     assert!(sent_bytes < total_bytes, "{message}");

@@ -1,6 +1,6 @@
 //! Missing privileges, checked in advance and reported in errors.
 
-use proxmox::{Action, ContentKind, Kind, Missing};
+use proxmox::{Action, ContentKind, ErrorKind, Missing};
 use proxmox_server::{Account, Grant, Spec, Token};
 
 use crate::support::{
@@ -77,7 +77,7 @@ async fn a_denied_request_names_privilege_and_path() -> Outcome {
         .upload(&upload("pve01", "resources", "x.iso"), &source(b"content"), None)
         .await
         .expect_err("the token is read-only");
-    let Kind::Forbidden(Missing { privileges, path }) = error.kind() else {
+    let ErrorKind::Forbidden(Missing { privileges, path }) = error.kind() else {
         panic!("{}", describe(&error));
     };
     assert_eq!(privileges, &["Datastore.AllocateTemplate"]);
@@ -102,7 +102,7 @@ async fn a_denied_request_names_privilege_and_path() -> Outcome {
     assert!(
         matches!(
             error.kind(),
-            Kind::Forbidden(Missing { privileges, .. })
+            ErrorKind::Forbidden(Missing { privileges, .. })
                 if privileges == &["Datastore.AllocateTemplate"]
         ),
         "{}",

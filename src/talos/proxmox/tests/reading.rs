@@ -1,6 +1,6 @@
 //! Read requests, which distinguish "missing" from "unknown".
 
-use proxmox::{ContentKind, Kind};
+use proxmox::{ContentKind, ErrorKind};
 use proxmox_server::{Effect, Fault, Spec};
 
 use crate::support::{Outcome, client, describe, server, spec};
@@ -83,7 +83,7 @@ async fn an_offline_storage_is_an_error_and_not_empty() {
         .find("pve02", "resources", ContentKind::Iso, "x.iso")
         .await
         .expect_err("it is offline");
-    assert!(matches!(error.kind(), Kind::StorageUnavailable { .. }), "{}", describe(&error));
+    assert!(matches!(error.kind(), ErrorKind::StorageUnavailable { .. }), "{}", describe(&error));
     assert!(describe(&error).contains("storage 'resources' is not online"));
 }
 
@@ -130,7 +130,7 @@ async fn limits_retries_and_does_not_retry_permanent_errors() {
     server.forget_calls();
     server.fault(Fault::once("/content", answer(500, "something is wrong")).times(99));
     let error = client.list("pve01", "local", None).await.expect_err("it is thrown");
-    assert!(matches!(error.kind(), Kind::Server { status: 500, .. }));
+    assert!(matches!(error.kind(), ErrorKind::Server { status: 500, .. }));
     assert_eq!(server.count("GET", "/content"), 1);
 }
 
@@ -141,7 +141,7 @@ async fn reports_a_down_node_directly_and_through_another_node() {
     let direct = client(&server);
     let error = direct.list("pve02", "local", None).await.expect_err("it is down");
     assert!(
-        matches!(error.kind(), Kind::Unreachable { connected: false, .. }),
+        matches!(error.kind(), ErrorKind::Unreachable { connected: false, .. }),
         "{}",
         describe(&error)
     );
@@ -150,7 +150,7 @@ async fn reports_a_down_node_directly_and_through_another_node() {
     settings.node_endpoints.clear();
     let through = proxmox::Client::new(settings).expect("valid settings");
     let error = through.list("pve02", "local", None).await.expect_err("it is down");
-    assert!(matches!(error.kind(), Kind::Server { status: 595, .. }), "{}", describe(&error));
+    assert!(matches!(error.kind(), ErrorKind::Server { status: 595, .. }), "{}", describe(&error));
     assert!(through.list("pve03", "local", None).await.is_ok());
 }
 
@@ -163,7 +163,7 @@ async fn an_unresponsive_server_is_unreachable() {
     let client = proxmox::Client::new(settings).expect("valid settings");
     let error = client.storage_status("pve01", "local").await.expect_err("no response");
     assert!(
-        matches!(error.kind(), Kind::Unreachable { connected: true, .. }),
+        matches!(error.kind(), ErrorKind::Unreachable { connected: true, .. }),
         "{}",
         describe(&error)
     );
@@ -174,7 +174,7 @@ async fn rejects_a_response_that_is_not_json() {
     let server = server();
     server.fault(Fault::once("/content", Effect::Answer(200, "OK".to_owned())));
     let error = client(&server).list("pve01", "local", None).await.expect_err("an empty answer");
-    assert!(matches!(error.kind(), Kind::Answer { .. }), "{}", describe(&error));
+    assert!(matches!(error.kind(), ErrorKind::Answer { .. }), "{}", describe(&error));
 }
 
 #[tokio::test]
@@ -186,7 +186,7 @@ async fn reports_a_size_mismatch() -> Outcome {
         .await
         .expect_err("it has another size");
     assert!(
-        matches!(error.kind(), Kind::Size { found_bytes: 3, expected_bytes: 7, .. }),
+        matches!(error.kind(), ErrorKind::Size { found_bytes: 3, expected_bytes: 7, .. }),
         "{}",
         describe(&error)
     );

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use proxmox::{ContentKind, Kind};
+use proxmox::{ContentKind, ErrorKind};
 use proxmox_server::{Effect, Fault, TaskEnd};
 use tokio::time::Instant;
 
@@ -40,7 +40,7 @@ async fn a_failed_task_shows_the_end_of_its_log() -> Outcome {
         .delete("pve01", "local", ISO, "x.iso", later())
         .await
         .expect_err("it fails");
-    let Kind::Task { upid, status, log } = error.kind() else {
+    let ErrorKind::Task { upid, status, log } = error.kind() else {
         panic!("{}", describe(&error));
     };
     assert_eq!((upid.node(), upid.kind()), ("pve01", "imgdel"));
@@ -88,7 +88,7 @@ async fn a_deadline_reports_a_possible_partial_file() {
         .upload(&request, &source(b"content"), None)
         .await
         .expect_err("the task does not end");
-    assert!(matches!(error.kind(), Kind::Deadline { .. }), "{}", describe(&error));
+    assert!(matches!(error.kind(), ErrorKind::Deadline { .. }), "{}", describe(&error));
     assert!(
         describe(&error).contains("an incomplete file may remain at local:iso/x.iso"),
         "{}",

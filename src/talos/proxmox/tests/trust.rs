@@ -1,6 +1,6 @@
 //! TLS trust.
 
-use proxmox::{Client, Kind, Trust};
+use proxmox::{Client, ErrorKind, Trust};
 use proxmox_server::Server;
 
 use crate::support::{Outcome, describe, fingerprint, server, settings};
@@ -35,7 +35,7 @@ async fn reports_the_actual_fingerprint_and_does_not_retry() {
     let error = client.storage_status("pve01", "local").await.expect_err("it is another");
     let presented = fingerprint(&server, "pve01");
     assert!(
-        matches!(error.kind(), Kind::Fingerprint { presented: found } if *found == presented),
+        matches!(error.kind(), ErrorKind::Fingerprint { presented: found } if *found == presented),
         "{}",
         describe(&error)
     );
@@ -53,7 +53,7 @@ async fn reports_the_fingerprint_of_an_untrusted_certificate() {
         let presented = fingerprint(&server, "pve01");
         assert!(
             matches!(
-                error.kind(), Kind::Certificate { presented: found, .. } if *found == presented
+                error.kind(), ErrorKind::Certificate { presented: found, .. } if *found == presented
             ),
             "{}",
             describe(&error)
@@ -70,7 +70,7 @@ fn rejects_invalid_settings_before_connecting() {
         let mut settings = settings.clone();
         change(&mut settings);
         let error = Client::new(settings).expect_err("it cannot work");
-        assert!(matches!(error.kind(), Kind::Settings { .. }), "{}", describe(&error));
+        assert!(matches!(error.kind(), ErrorKind::Settings { .. }), "{}", describe(&error));
         describe(&error)
     };
     assert!(refused(&|settings| settings.endpoint = "pve01:8006".to_owned()).contains("https://"));

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use proxmox::{ContentKind, Kind, Progress, Source, Watch};
+use proxmox::{ContentKind, ErrorKind, Progress, Source, Watch};
 use proxmox_server::Spec;
 
 use crate::support::{
@@ -58,7 +58,7 @@ async fn rejects_an_invalid_name_without_a_request() {
         .upload(&upload("pve01", "local", "image.raw.xz"), &source(b"content"), None)
         .await
         .expect_err("it is no boot image");
-    assert!(matches!(error.kind(), Kind::Name { .. }), "{}", describe(&error));
+    assert!(matches!(error.kind(), ErrorKind::Name { .. }), "{}", describe(&error));
     assert!(server.calls().is_empty());
 }
 
@@ -83,7 +83,7 @@ async fn overwrites_a_file_only_if_allowed() -> Outcome {
     let mut request = upload("pve01", "local", "x.iso");
     let error = client.upload(&request, &source(b"content"), None).await.expect_err("it exists");
     assert!(
-        matches!(error.kind(), Kind::Exists { size_bytes: Some(3), .. }),
+        matches!(error.kind(), ErrorKind::Exists { size_bytes: Some(3), .. }),
         "{}",
         describe(&error)
     );
@@ -134,7 +134,7 @@ async fn reports_a_file_that_is_never_listed() {
         .await
         .expect_err("it is not listed");
     assert!(
-        matches!(error.kind(), Kind::NotListed { volume_id } if volume_id == "resources:iso/x.iso"),
+        matches!(error.kind(), ErrorKind::NotListed { volume_id } if volume_id == "resources:iso/x.iso"),
         "{}",
         describe(&error)
     );
@@ -260,7 +260,7 @@ async fn reports_the_final_size_of_a_file_that_another_upload_is_copying() -> Ou
     uploaded?;
     let error = refused.expect_err("the file exists");
     assert!(
-        matches!(error.kind(), Kind::Exists { size_bytes: Some(1000), .. }),
+        matches!(error.kind(), ErrorKind::Exists { size_bytes: Some(1000), .. }),
         "{}",
         describe(&error)
     );

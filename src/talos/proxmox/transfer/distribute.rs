@@ -7,7 +7,7 @@ use futures::future::join_all;
 use tokio::time::Instant;
 use tracing::debug;
 
-use crate::{Client, ContentKind, Download, Error, Kind, Source, Upload, Volume, Watch};
+use crate::{Client, ContentKind, Download, Error, ErrorKind, Source, Upload, Volume, Watch};
 
 /// A storage on a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -159,7 +159,9 @@ fn is_node_specific(error: &Error) -> bool {
     error.is_transient()
         || matches!(
             error.kind(),
-            Kind::NotFound { .. } | Kind::StorageUnavailable { .. } | Kind::Server { .. }
+            ErrorKind::NotFound { .. }
+                | ErrorKind::StorageUnavailable { .. }
+                | ErrorKind::Server { .. }
         )
 }
 
@@ -199,7 +201,8 @@ async fn send(
             match client.download_url(&download, watch.clone()).await {
                 // A download never overwrites a file, and keeps one that has the right checksum.
                 Err(error)
-                    if distribution.is_replacing && matches!(error.kind(), Kind::Exists { .. }) =>
+                    if distribution.is_replacing
+                        && matches!(error.kind(), ErrorKind::Exists { .. }) =>
                 {
                     let removal = client.delete(&node, &storage, content, &file_name, deadline);
                     removal.await?;

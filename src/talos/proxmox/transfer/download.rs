@@ -7,7 +7,7 @@ use tokio::time::{Instant, timeout_at};
 use tracing::info;
 
 use crate::{
-    Client, ContentKind, Error, Kind, Leftover, Progress, Upid, Volume, Watch,
+    Client, ContentKind, Error, ErrorKind, Leftover, Progress, Upid, Volume, Watch,
     api::{
         call::Call,
         refusal::{self, Subject},
@@ -41,8 +41,8 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`Kind::Exists`] for an existing file with different content, [`Kind::Checksum`] if the
-    /// download does not match, and [`Kind::Task`] for any other failure on the node.
+    /// [`ErrorKind::Exists`] for an existing file with different content, [`ErrorKind::Checksum`] if the
+    /// download does not match, and [`ErrorKind::Task`] for any other failure on the node.
     pub async fn download_url(
         &self,
         download: &Download,
@@ -54,7 +54,7 @@ impl Client {
         let is_started = AtomicBool::new(false);
         let work = self.run_download(download, &operation, watch, &is_started);
         timeout_at(download.deadline, work).await.unwrap_or_else(|_| {
-            let kind = Kind::Deadline { waiting_for: "the download".to_owned() };
+            let kind = ErrorKind::Deadline { waiting_for: "the download".to_owned() };
             let error = self.error(&operation, Some(node), kind);
             Err(if is_started.load(Ordering::Relaxed) {
                 error.with_leftover(Leftover::Unknown(download.volume_id()))
@@ -74,7 +74,7 @@ impl Client {
         let Download { node, storage, content, file_name, .. } = download;
         let failed = |kind| self.error(operation, Some(node), kind);
         name::check_file_name(*content, file_name)
-            .map_err(|source| failed(Kind::Name { name: file_name.clone(), source }))?;
+            .map_err(|source| failed(ErrorKind::Name { name: file_name.clone(), source }))?;
         let subject = Subject { node, storage, content: Some(*content) };
         let name = name::normalise_file_name(file_name);
         let mut fields = vec![
@@ -112,12 +112,12 @@ impl Client {
 
     /// Converts a failed download task to a more specific error, if possible.
     fn classify(&self, error: Error, download: &Download, subject: Subject<'_>) -> Error {
-        let Kind::Task { status, log, .. } = error.kind() else {
+        let ErrorKind::Task { status, log, .. } = error.kind() else {
             return error;
         };
         // For an existing file with a different checksum, the message ends with "aborting".
         let kind = if refusal::is_refusal_to_override(status) {
-            Some(Kind::Exists { volume_id: download.volume_id(), size_bytes: None })
+            Some(ErrorKind::Exists { volume_id: download.volume_id(), size_bytes: None })
         } else {
             refusal::of_task(status, log, subject)
         };

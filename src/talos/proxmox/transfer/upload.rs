@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tracing::{info, warn};
 
 use crate::{
-    Action, Client, ContentKind, Error, Kind, Leftover, Source, Upid, Volume,
+    Action, Client, ContentKind, Error, ErrorKind, Leftover, Source, Upid, Volume,
     api::{
         body::{FileBody, Meter},
         call,
@@ -63,7 +63,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// Any [`Kind`]. [`Error::left`] describes what is left on the storage.
+    /// Any [`ErrorKind`]. [`Error::left`] describes what is left on the storage.
     pub async fn upload(
         &self,
         upload: &Upload,
@@ -110,7 +110,7 @@ impl Transfer<'_> {
             .await
             .unwrap_or_else(|_| {
                 let waiting_for = "the upload".to_owned();
-                let error = self.failed(Kind::Deadline { waiting_for });
+                let error = self.failed(ErrorKind::Deadline { waiting_for });
                 Err(if self.was_fully_sent.load(Ordering::Relaxed) {
                     error.with_leftover(Leftover::Unknown(self.volume_id.clone()))
                 } else {
@@ -122,7 +122,7 @@ impl Transfer<'_> {
             })
     }
 
-    fn failed(&self, kind: Kind) -> Error {
+    fn failed(&self, kind: ErrorKind) -> Error {
         self.client.error(&self.operation, Some(&self.upload.node), kind)
     }
 
@@ -142,7 +142,7 @@ impl Transfer<'_> {
     async fn place(&self) -> Result<Volume, Error> {
         let Upload { node, storage, content, file_name, .. } = self.upload;
         name::check_file_name(*content, file_name)
-            .map_err(|source| self.failed(Kind::Name { name: file_name.clone(), source }))?;
+            .map_err(|source| self.failed(ErrorKind::Name { name: file_name.clone(), source }))?;
         let size_bytes = self.source.size_bytes();
         // Check now what Proxmox would reject only after receiving the whole file.
         let status = self
@@ -159,7 +159,7 @@ impl Transfer<'_> {
         if let Some(volume) = &before
             && !self.upload.is_replacing
         {
-            return Err(self.failed(Kind::Exists {
+            return Err(self.failed(ErrorKind::Exists {
                 volume_id: volume.volume_id.clone(),
                 size_bytes: Some(volume.size_bytes),
             }));
@@ -201,7 +201,7 @@ impl Transfer<'_> {
         match self.client.follow(&upid, self.upload.deadline).await {
             Ok(_) => Ok(()),
             Err(error) => {
-                if let Kind::Task { status, log, .. } = error.kind()
+                if let ErrorKind::Task { status, log, .. } = error.kind()
                     && let Some(kind) = refusal::of_task(status, log, self.subject())
                 {
                     return Err(self.failed(kind));
@@ -236,16 +236,18 @@ impl Transfer<'_> {
                     self.was_fully_sent.store(true, Ordering::Relaxed);
                     return answer.read().map_err(|kind| self.failed(kind));
                 }
-                Ok(Err(Kind::Unauthorized { .. })) if refused.is_none() && auth.is_renewable() => {
+                Ok(Err(ErrorKind::Unauthorized { .. }))
+                    if refused.is_none() && auth.is_renewable() =>
+                {
                     refused = Some(auth);
                 }
-                Ok(Err(Kind::Unauthorized { message })) if refused.is_some() => {
-                    return Err(self.failed(Kind::Expired { message }));
+                Ok(Err(ErrorKind::Unauthorized { message })) if refused.is_some() => {
+                    return Err(self.failed(ErrorKind::Expired { message }));
                 }
                 Ok(Err(kind)) => return Err(self.failed(kind)),
                 Err(kind) => {
                     let kind = self.cut(kind, &meter);
-                    if !matches!(kind, Kind::Interrupted { .. }) {
+                    if !matches!(kind, ErrorKind::Interrupted { .. }) {
                         return Err(self.failed(kind));
                     }
                     self.find_rejection().await?;
@@ -262,9 +264,9 @@ impl Transfer<'_> {
     /// Waits for the response, reports progress, and fails if the upload stalls.
     async fn watched<T>(
         &self,
-        sending: impl Future<Output = Result<T, Kind>>,
+        sending: impl Future<Output = Result<T, ErrorKind>>,
         meter: &Meter,
-    ) -> Result<T, Kind> {
+    ) -> Result<T, ErrorKind> {
         let stall = self.client.settings().stall_timeout;
         let total = self.source.size_bytes();
         let mut sending = std::pin::pin!(sending);
@@ -281,7 +283,7 @@ impl Transfer<'_> {
                 // After the last byte, the server needs time to verify and copy the file, which is
                 // not a stall.
                 Err(_) if sent < total && last.1.elapsed() >= stall => {
-                    return Err(Kind::Unreachable {
+                    return Err(ErrorKind::Unreachable {
                         message: format!("the server accepted no data for {} s", stall.as_secs()),
                         connected: true,
                     });
@@ -303,19 +305,19 @@ impl Transfer<'_> {
     }
 
     /// Classifies a connection error during an upload.
-    fn cut(&self, kind: Kind, meter: &Meter) -> Kind {
+    fn cut(&self, kind: ErrorKind, meter: &Meter) -> ErrorKind {
         if let Some(error) = meter.fault() {
             return source_kind(error);
         }
         match kind {
-            Kind::Unreachable { message, connected: true } => {
+            ErrorKind::Unreachable { message, connected: true } => {
                 let sent_bytes = meter.sent_bytes();
                 let total_bytes = self.source.size_bytes();
                 if sent_bytes == total_bytes {
                     self.was_fully_sent.store(true, Ordering::Relaxed);
                     self.may_be_copying.store(true, Ordering::Relaxed);
                 }
-                Kind::Interrupted { sent_bytes, total_bytes, message }
+                ErrorKind::Interrupted { sent_bytes, total_bytes, message }
             }
             other => other,
         }
@@ -335,7 +337,7 @@ impl Transfer<'_> {
         let missing = self.client.missing(node, storage, &[Action::Upload]).await;
         match missing.unwrap_or_default().pop() {
             None => Ok(()),
-            Some(missing) => Err(self.failed(Kind::Forbidden(missing))),
+            Some(missing) => Err(self.failed(ErrorKind::Forbidden(missing))),
         }
     }
 
@@ -405,6 +407,6 @@ impl Transfer<'_> {
     }
 }
 
-fn source_kind(error: std::io::Error) -> Kind {
-    Kind::Source { source: Arc::new(error) }
+fn source_kind(error: std::io::Error) -> ErrorKind {
+    ErrorKind::Source { source: Arc::new(error) }
 }

@@ -22,13 +22,13 @@ use crate::{
     context::{Context, Setup},
     error::ArtifactError,
     factory::Factory,
-    kind::Kind,
     observe::{self, Depth},
+    resource_type::ResourceType,
     state,
     work::ArtifactWork,
 };
 
-pub(crate) async fn create<K: Kind>(setup: &Setup, change: Change<K>) -> Outcome<K> {
+pub(crate) async fn create<K: ResourceType>(setup: &Setup, change: Change<K>) -> Outcome<K> {
     match try_create(setup, &change).await {
         Ok(outcome) => outcome,
         Err(diagnostics) => Outcome::absent(diagnostics),
@@ -36,7 +36,7 @@ pub(crate) async fn create<K: Kind>(setup: &Setup, change: Change<K>) -> Outcome
 }
 
 /// The schematic ID from the factory, if the factory assigns its own IDs.
-async fn factory_assigned_id<K: Kind>(
+async fn factory_assigned_id<K: ResourceType>(
     context: &Context,
     values: &K,
     prior: &K,
@@ -61,7 +61,10 @@ async fn factory_assigned_id<K: Kind>(
     })
 }
 
-async fn try_create<K: Kind>(setup: &Setup, change: &Change<K>) -> Result<Outcome<K>, Diagnostics> {
+async fn try_create<K: ResourceType>(
+    setup: &Setup,
+    change: &Change<K>,
+) -> Result<Outcome<K>, Diagnostics> {
     let context = ready(setup)?;
     let id = session::new_id();
     let (observed, mut diagnostics, desired, failed) =
@@ -85,7 +88,7 @@ async fn try_create<K: Kind>(setup: &Setup, change: &Change<K>) -> Result<Outcom
 }
 
 /// Drift is empty after an apply. Whatever remains is pending work.
-fn set_applied<K: Kind>(values: &mut K, desired: &Desired, prior: &K) {
+fn set_applied<K: ResourceType>(values: &mut K, desired: &Desired, prior: &K) {
     let reports = &mut values.common_mut().reports;
     reports.clear_drift();
     if reports.change_plan.is_unknown() {
@@ -98,7 +101,7 @@ fn set_applied<K: Kind>(values: &mut K, desired: &Desired, prior: &K) {
 /// stopped it.
 type RunResult = (Observed, Diagnostics, Desired, Option<Diagnostic>);
 
-async fn run<K: Kind>(
+async fn run<K: ResourceType>(
     context: &Arc<Context>,
     change: &Change<K>,
     (id, before): (&str, Observed),
@@ -138,13 +141,17 @@ async fn run<K: Kind>(
 }
 
 /// Recomputes the steps of an update's plan from the observation that the plan used.
-fn approved(change: &Change<impl Kind>, desired: &Desired, before: &Observed) -> Option<Vec<Step>> {
+fn approved(
+    change: &Change<impl ResourceType>,
+    desired: &Desired,
+    before: &Observed,
+) -> Option<Vec<Step>> {
     let steps = &change.planned.common().reports.change_plan;
     let is_planned = !change.is_creation() && steps.is_wholly_known();
     is_planned.then(|| planner_artifact::plan(desired, before).steps)
 }
 
-pub(crate) async fn update<K: Kind>(setup: &Setup, change: Change<K>) -> Outcome<K> {
+pub(crate) async fn update<K: ResourceType>(setup: &Setup, change: Change<K>) -> Outcome<K> {
     let unchanged =
         |private: Vec<u8>, diagnostics| Outcome::new(change.prior.clone(), private, diagnostics);
     if change.planned.to_value().is_wholly_known() {

@@ -15,8 +15,8 @@ use crate::{
     claims::Place,
     context::{Context, Setup},
     error,
-    kind::Kind,
     observe::{self, Depth},
+    resource_type::ResourceType,
     work::ArtifactWork,
 };
 
@@ -33,7 +33,10 @@ fn release_adopted(context: &Context, id: &str, recorded: &Recorded) {
 /// Hands over files that other resources of this run use, and warns about the files that will be
 /// removed. This happens at plan time, because the delete runs in a process that may never see
 /// those resources.
-pub(crate) fn plan_delete(setup: &Setup, current: Current<impl Kind>) -> (Vec<u8>, Diagnostics) {
+pub(crate) fn plan_delete(
+    setup: &Setup,
+    current: Current<impl ResourceType>,
+) -> (Vec<u8>, Diagnostics) {
     if current.state.is_unapplied() {
         let warning = Diagnostic::warning(
             "The imported files are kept",
@@ -95,7 +98,7 @@ pub(crate) fn plan_delete(setup: &Setup, current: Current<impl Kind>) -> (Vec<u8
     (observed.store(), diagnostics)
 }
 
-pub(crate) async fn delete<K: Kind>(setup: &Setup, current: Current<K>) -> Outcome<K> {
+pub(crate) async fn delete<K: ResourceType>(setup: &Setup, current: Current<K>) -> Outcome<K> {
     match try_delete(setup, &current).await {
         Ok((observed, diagnostics)) if diagnostics.has_errors() => {
             Outcome::new(current.state, observed.store(), diagnostics)
@@ -105,7 +108,7 @@ pub(crate) async fn delete<K: Kind>(setup: &Setup, current: Current<K>) -> Outco
     }
 }
 
-async fn try_delete<K: Kind>(
+async fn try_delete<K: ResourceType>(
     setup: &Setup,
     current: &Current<K>,
 ) -> Result<(Observed, Diagnostics), Diagnostics> {

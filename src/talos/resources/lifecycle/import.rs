@@ -7,9 +7,9 @@ use talos_planner::{ImportedFile, Observed, Recorded};
 use tf_plugin::provider::{Import, Outcome};
 
 use super::outcome;
-use crate::{context::Setup, kind::Kind, observe};
+use crate::{context::Setup, observe, resource_type::ResourceType};
 
-pub(crate) async fn import<K: Kind>(setup: &Setup, target: &Import) -> Outcome<K> {
+pub(crate) async fn import<K: ResourceType>(setup: &Setup, target: &Import) -> Outcome<K> {
     match find(setup, target).await {
         Ok(observed) => {
             let mut state = K::default();

@@ -18,7 +18,7 @@ use tf_plugin::provider::Outcome;
 use super::error::{self, ArtifactError};
 use crate::{
     context::{Context, Setup},
-    kind::Kind,
+    resource_type::ResourceType,
     services::Services,
 };
 
@@ -44,7 +44,11 @@ fn factory_inputs(services: Option<&Services>, server_id: Option<String>) -> Fac
 
 /// The schematic ID in the prior state, if it still applies. A factory with accounts assigns its
 /// own IDs.
-fn server_id<K: Kind>(values: &K, prior: &K, services: Option<&Services>) -> Option<String> {
+fn server_id<K: ResourceType>(
+    values: &K,
+    prior: &K,
+    services: Option<&Services>,
+) -> Option<String> {
     let local = |values: &K| {
         let inputs = factory_inputs(services, None);
         match values.desired(&inputs, &mut Diagnostics::new())?.source {
@@ -90,7 +94,7 @@ fn display_name(desired: &Desired) -> String {
 /// The desired state of a fully known configuration.
 fn target(
     context: &Context,
-    values: &impl Kind,
+    values: &impl ResourceType,
     server_id: Option<String>,
 ) -> Result<Desired, Diagnostics> {
     let mut diagnostics = Diagnostics::new();
@@ -105,7 +109,7 @@ fn stored(private: &[u8]) -> Result<Observed, Diagnostics> {
     })
 }
 
-fn outcome<K: Kind>(state: K, observed: &Observed, diagnostics: Diagnostics) -> Outcome<K> {
+fn outcome<K: ResourceType>(state: K, observed: &Observed, diagnostics: Diagnostics) -> Outcome<K> {
     Outcome::new(state, observed.store(), diagnostics)
 }
 

@@ -22,8 +22,8 @@ use crate::{
     claims::{Place, locations},
     context::{Context, Setup},
     factory::Factory,
-    kind::Kind,
     observe::{self, Depth},
+    resource_type::ResourceType,
     services::Services,
     state,
 };
@@ -31,7 +31,7 @@ use crate::{
 /// How long a plan waits for the build host, whose container engine may be busy with another image.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(20);
 
-pub(crate) async fn plan<K: Kind>(setup: &Setup, change: Change<K>) -> Plan<K> {
+pub(crate) async fn plan<K: ResourceType>(setup: &Setup, change: Change<K>) -> Plan<K> {
     let mut diagnostics = Diagnostics::new();
     let is_creation = change.is_creation();
     let mut planned = change.planned;
@@ -53,7 +53,7 @@ pub(crate) async fn plan<K: Kind>(setup: &Setup, change: Change<K>) -> Plan<K> {
     Plan { planned, private: change.private, identity: Value::Null, diagnostics }
 }
 
-async fn plan_creation<K: Kind>(
+async fn plan_creation<K: ResourceType>(
     setup: &Setup,
     planned: &mut K,
     desired: Option<&Desired>,
@@ -85,7 +85,7 @@ async fn plan_creation<K: Kind>(
     diagnostics.extend(claim_files(&context, &creation_owner(desired), desired, &actual).await);
 }
 
-async fn plan_update<K: Kind>(
+async fn plan_update<K: ResourceType>(
     setup: &Setup,
     (prior, private): (&K, &[u8]),
     planned: &mut K,
@@ -164,7 +164,7 @@ async fn plan_update<K: Kind>(
 /// host may be created or repaired before the apply.
 async fn build_host(
     context: &Arc<Context>,
-    planned: &impl Kind,
+    planned: &impl ResourceType,
     desired: &Desired,
     steps: &[Step],
 ) -> Diagnostics {

@@ -14,12 +14,12 @@ use tf_plugin::provider::{Current, Outcome};
 use super::{cluster_error, display_name, outcome, server_id, stored, target};
 use crate::{
     context::Setup,
-    kind::Kind,
     observe::{self, Depth},
+    resource_type::ResourceType,
     state,
 };
 
-pub(crate) async fn read<K: Kind>(setup: &Setup, current: Current<K>) -> Outcome<K> {
+pub(crate) async fn read<K: ResourceType>(setup: &Setup, current: Current<K>) -> Outcome<K> {
     let Ok(context) = ready(setup) else {
         return not_read(setup, current);
     };

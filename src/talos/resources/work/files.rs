@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use model::Diagnostic;
 use proxmox::{Distribution, NodeStorage, Transfer, Watch};
 use runtime::progress::Progress;
@@ -195,7 +195,7 @@ impl ArtifactWork<'_> {
         let client = self.proxmox()?;
         let removed = client.delete(node, storage, kind, name, self.deadline).await;
         if let Err(error) = removed {
-            if !matches!(error.kind(), proxmox::Kind::Forbidden(_)) {
+            if !matches!(error.kind(), proxmox::ErrorKind::Forbidden(_)) {
                 return Err(error.into());
             }
             self.warn(Diagnostic::warning(
@@ -217,7 +217,7 @@ fn watch() -> Watch {
     let progress_by_target: Mutex<BTreeMap<String, Progress>> = Mutex::default();
     Arc::new(move |actual| {
         let what = format!("uploading to {} on {}", actual.storage, actual.node);
-        let mut progress_by_target = held(&progress_by_target);
+        let mut progress_by_target = lock_ignoring_poison(&progress_by_target);
         progress_by_target
             .entry(what.clone())
             .or_insert_with(|| Progress::bytes(what))

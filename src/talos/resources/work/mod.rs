@@ -16,7 +16,7 @@ use std::{
     time::Duration,
 };
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use futures::future::BoxFuture;
 use model::{Diagnostic, Diagnostics};
 use runtime::{
@@ -102,11 +102,11 @@ impl<'a> ArtifactWork<'a> {
     }
 
     fn last(&self) -> MutexGuard<'_, Observed> {
-        held(&self.last)
+        lock_ignoring_poison(&self.last)
     }
 
     fn warn(&self, diagnostic: Diagnostic) {
-        let mut warnings = held(&self.warnings);
+        let mut warnings = lock_ignoring_poison(&self.warnings);
         if !warnings.iter().any(|known| *known == diagnostic) {
             warnings.push(diagnostic);
         }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use lab::bucket::{Bucket, Server};
-use planner::backup::delta::{Entry, Kind, Timeline};
+use planner::backup::delta::{Entry, EntryKind, Timeline};
 use tests::Outcome;
 
 use super::{Scene, TAKE, enable_versioning};
@@ -36,9 +36,9 @@ mod soak {
         let folder = format!("demo.deltas/{}-demo/", id.as_str().ok_or("an ID")?);
         let now_s = i64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs())?;
         let chain = [
-            (Kind::Base, 1_000_000_000, 1, 1),
-            (Kind::Delta, 1_000_000_060, 1, 2),
-            (Kind::Delta, now_s - 3600, 2, 3),
+            (EntryKind::Base, 1_000_000_000, 1, 1),
+            (EntryKind::Delta, 1_000_000_060, 1, 2),
+            (EntryKind::Delta, now_s - 3600, 2, 3),
         ];
         let chain = chain.map(|(kind, at_s, from, to)| {
             let timeline = Timeline { membership: "ab".to_owned(), epoch: 0 };

@@ -302,7 +302,7 @@ impl World {
             entries,
             Entry {
                 at_s: self.now_ms / 1000,
-                kind: delta::Kind::Base,
+                kind: delta::EntryKind::Base,
                 timeline,
                 from: revision,
                 to: revision,
@@ -321,7 +321,7 @@ impl World {
             Some(from) => from,
             None => self.run_schedule(key, job).map(|_| head.from)?,
         };
-        let entry = Entry { kind: delta::Kind::Delta, from, ..head };
+        let entry = Entry { kind: delta::EntryKind::Delta, from, ..head };
         let content =
             json(&Delta { after: Point { revision: from, ..self.point() }, to: entry.to });
         let object = store::seal(content.as_bytes(), recipients(job)).expect("valid recipients");

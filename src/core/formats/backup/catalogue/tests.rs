@@ -4,7 +4,7 @@ use super::*;
 use crate::backup::{
     Manifest,
     delta::{
-        Entry, Kind,
+        Entry, EntryKind,
         RecoveryTarget::{Latest, Revision, Time},
         Timeline,
     },
@@ -28,7 +28,9 @@ fn catalogue(snapshots: &[(&str, i64)]) -> Catalogue {
         files.extend(
             history.contains('r').then(|| listed(ClusterIdentity::parse(history).marker())),
         );
-        for (kind, from, to) in [(Kind::Base, 0, 0), (Kind::Delta, 0, 10), (Kind::Delta, 10, 20)] {
+        for (kind, from, to) in
+            [(EntryKind::Base, 0, 0), (EntryKind::Delta, 0, 10), (EntryKind::Delta, 10, 20)]
+        {
             let timeline = Timeline { membership: start.to_string(), epoch: 0 };
             let entry =
                 Entry { at_s: start + to, kind, timeline, from: start + from, to: start + to };

@@ -51,7 +51,7 @@ impl fmt::Display for Timeline {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Kind {
+pub enum EntryKind {
     /// An empty object. The snapshot taken at `at_s` has a revision between `from` and `to`.
     Base,
     /// The changes after revision `from`, up to `to`. No later revision existed shortly before
@@ -64,7 +64,7 @@ pub enum Kind {
 pub struct Entry {
     /// In Unix seconds.
     pub at_s: i64,
-    pub kind: Kind,
+    pub kind: EntryKind,
     pub timeline: Timeline,
     pub from: i64,
     pub to: i64,
@@ -74,8 +74,8 @@ impl Entry {
     /// Parses the name of a marker or a delta.
     pub fn parse(path: &str) -> Option<Self> {
         let (stem, kind) = match path.strip_suffix(BASE) {
-            Some(stem) => (stem, Kind::Base),
-            None => (path.strip_suffix(DELTA)?, Kind::Delta),
+            Some(stem) => (stem, EntryKind::Base),
+            None => (path.strip_suffix(DELTA)?, EntryKind::Delta),
         };
         let [at, timeline, from, to] = stem.split('-').collect::<Vec<_>>()[..] else {
             return None;
@@ -107,8 +107,8 @@ impl Entry {
     /// The object's name.
     pub fn path(&self) -> String {
         let suffix = match self.kind {
-            Kind::Base => BASE,
-            Kind::Delta => DELTA,
+            EntryKind::Base => BASE,
+            EntryKind::Delta => DELTA,
         };
         format!("{}{suffix}", self.stem())
     }

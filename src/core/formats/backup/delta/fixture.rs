@@ -2,18 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use super::{Chains, Entry, Kind, Timeline, Window, series};
+use super::{Chains, Entry, EntryKind, Timeline, Window, series};
 use crate::backup::{BackupName, Listed, Owner};
 
 pub(super) const OWNER: Owner<'_> = Owner { cluster_id: "0123456789abcdef", schedule: "k8s" };
 
 pub(super) fn delta(membership: &str, at_s: i64, from: i64, to: i64) -> Entry {
     let timeline = Timeline { membership: membership.to_owned(), epoch: 0 };
-    Entry { at_s, kind: Kind::Delta, timeline, from, to }
+    Entry { at_s, kind: EntryKind::Delta, timeline, from, to }
 }
 
 pub(super) fn base(membership: &str, at_s: i64, from: i64, to: i64) -> Entry {
-    Entry { kind: Kind::Base, ..delta(membership, at_s, from, to) }
+    Entry { kind: EntryKind::Base, ..delta(membership, at_s, from, to) }
 }
 
 pub(super) fn listing(entries: &[Entry]) -> Vec<Listed> {
@@ -27,7 +27,7 @@ pub(super) fn listing(entries: &[Entry]) -> Vec<Listed> {
 
 /// The snapshot of every marker.
 pub(super) fn snapshots(entries: &[Entry]) -> BTreeSet<BackupName> {
-    let bases = entries.iter().filter(|entry| entry.kind == Kind::Base);
+    let bases = entries.iter().filter(|entry| entry.kind == EntryKind::Base);
     let snapshot = |base: &Entry| BackupName {
         taken_s: base.at_s,
         cluster_id: OWNER.cluster_id.to_owned(),

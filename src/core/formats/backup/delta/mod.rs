@@ -11,7 +11,7 @@ mod retention;
 mod timeline;
 mod window;
 
-pub use entry::{Entry, Kind, Timeline, folder, hour_prefix, series};
+pub use entry::{Entry, EntryKind, Timeline, folder, hour_prefix, series};
 pub use progress::{PROGRESS_FORMAT, Progress, progress_file};
 pub use recovery::{Recovery, RecoveryTarget, Unavailable, select};
 pub use retention::{Expiry, expiry};

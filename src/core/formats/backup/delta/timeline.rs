@@ -1,6 +1,6 @@
 //! Finds the timeline that a cluster is on, and where its next delta starts.
 
-use super::entry::{Entry, Kind, Timeline};
+use super::entry::{Entry, EntryKind, Timeline};
 use crate::digest::sha256;
 
 /// Identifies etcd's cluster ID and voters. A restore changes the former. A forced new cluster
@@ -29,7 +29,7 @@ impl Timeline {
 pub fn intact_base<'a>(entries: &'a [Entry], timeline: &Timeline) -> Option<&'a Entry> {
     let own = entries.iter().filter(|entry| entry.timeline == *timeline);
     let (bases, mut deltas): (Vec<&Entry>, Vec<&Entry>) =
-        own.partition(|entry| entry.kind == Kind::Base);
+        own.partition(|entry| entry.kind == EntryKind::Base);
     let base = bases.into_iter().max()?;
     deltas.sort_by_key(|delta| delta.from);
     deltas.iter().try_fold(base.from, |reached, delta| {
@@ -45,8 +45,8 @@ pub fn starts(entries: &[Entry], timeline: &Timeline) -> Vec<i64> {
         let all = entries.iter();
         all.filter(move |entry| entry.kind == kind && entry.timeline == *timeline)
     };
-    let saved = own(Kind::Delta).map(|delta| delta.to).max();
-    let base = own(Kind::Base).map(|base| base.from).max();
+    let saved = own(EntryKind::Delta).map(|delta| delta.to).max();
+    let base = own(EntryKind::Base).map(|base| base.from).max();
     saved.into_iter().chain(base.filter(|_| base > saved)).collect()
 }
 
@@ -90,15 +90,19 @@ mod tests {
     #[test]
     fn a_chain_is_intact_only_with_its_marker_and_every_delta_after_it() {
         let timeline = Timeline { membership: "a".to_owned(), epoch: 0 };
-        let all =
-            [(Kind::Delta, 1, 4), (Kind::Base, 5, 6), (Kind::Delta, 4, 7), (Kind::Delta, 7, 9)]
-                .map(|(kind, from, to)| Entry {
-                    at_s: to,
-                    kind,
-                    timeline: timeline.clone(),
-                    from,
-                    to,
-                });
+        let all = [
+            (EntryKind::Delta, 1, 4),
+            (EntryKind::Base, 5, 6),
+            (EntryKind::Delta, 4, 7),
+            (EntryKind::Delta, 7, 9),
+        ]
+        .map(|(kind, from, to)| Entry {
+            at_s: to,
+            kind,
+            timeline: timeline.clone(),
+            from,
+            to,
+        });
         let survives_loss_of =
             |index| intact_base(&[&all[..index], &all[index + 1..]].concat(), &timeline).is_some();
         assert_eq!([0, 1, 2, 3].map(survives_loss_of), [true, false, false, true]);

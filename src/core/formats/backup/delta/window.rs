@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::entry::{Entry, Kind, Timeline};
+use super::entry::{Entry, EntryKind, Timeline};
 use crate::backup::{listed::Listed, name::BackupName, retention::Owner};
 
 /// The listing of a cluster's folder of deltas.
@@ -58,14 +58,14 @@ impl Chains {
     pub fn has_base(&self, snapshot: &BackupName) -> bool {
         let owner = (snapshot.cluster_id.clone(), snapshot.schedule.clone());
         let mut entries = self.series.get(&owner).into_iter().flatten();
-        entries.any(|entry| entry.kind == Kind::Base && entry.at_s == snapshot.taken_s)
+        entries.any(|entry| entry.kind == EntryKind::Base && entry.at_s == snapshot.taken_s)
     }
 
     /// When the newest delta of a cluster was saved, whether or not it can be restored.
     pub fn newest_delta_s(&self, cluster_id: &str) -> Option<i64> {
         let own = self.series.iter().filter(|((id, _), _)| id == cluster_id);
         let entries = own.flat_map(|(_, entries)| entries);
-        let deltas = entries.filter(|entry| entry.kind == Kind::Delta);
+        let deltas = entries.filter(|entry| entry.kind == EntryKind::Delta);
         deltas.map(|delta| delta.at_s).max()
     }
 
@@ -75,7 +75,7 @@ impl Chains {
         for ((cluster_id, schedule), entries) in &self.series {
             let owner = Owner { cluster_id, schedule };
             let (bases, deltas): (Vec<&Entry>, Vec<&Entry>) =
-                entries.iter().partition(|entry| entry.kind == Kind::Base);
+                entries.iter().partition(|entry| entry.kind == EntryKind::Base);
             let exists = |base: &&Entry| snapshots.contains(&snapshot(owner, base));
             let bases: Vec<&Entry> = bases.into_iter().filter(exists).collect();
             let chains = chains(deltas).into_iter();

@@ -34,7 +34,7 @@ fn view_of(before: &Config, after: &Config, optional: &[SecretName]) -> View {
         file.secrets.retain(|name, _| may_have(&before, key, name));
         file.secrets.extend(optional.iter().map(|name| (name.clone(), String::new())));
     }
-    let desired = read_valid(after).succeeding(&before);
+    let desired = read_valid(after).with_previous(&before);
     View { before: Some(before), ..View::of(desired, observe(hosts)) }
 }
 

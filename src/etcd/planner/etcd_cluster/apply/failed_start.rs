@@ -3,7 +3,7 @@
 use crate::{
     etcd_cluster::{
         names,
-        render::running::{as_it_runs, halfway_moved},
+        render::running::{halfway_moved, running_config},
         state::{cluster::ClusterState, inputs::manifest::discard_command},
     },
     name::NodeKey,
@@ -11,7 +11,7 @@ use crate::{
 
 /// The command that moves the data of a node's member aside.
 pub fn discard_data(state: &ClusterState<'_>, key: &NodeKey) -> String {
-    discard_command(&state.desired.name, key, &as_it_runs(state, key).disks, state.host(key))
+    discard_command(&state.desired.name, key, &running_config(state, key).disks, state.host(key))
 }
 
 /// One hint for each likely cause.

@@ -4,7 +4,9 @@ use formats::backup::access::Rules;
 use model::Diagnostic;
 
 use crate::{
-    etcd_cluster::{change::Desired, render::running::as_it_runs, state::cluster::ClusterState},
+    etcd_cluster::{
+        change::Desired, render::running::running_config, state::cluster::ClusterState,
+    },
     name::NodeKey,
     observation::facts::UnitFact,
 };
@@ -45,7 +47,7 @@ impl<'a> NodeRestore<'a> {
         has_checksum: bool,
     ) -> Vec<Self> {
         let of_node = |(index, key)| {
-            let changes_user = as_it_runs(state, key).user != state.desired.user;
+            let changes_user = running_config(state, key).user != state.desired.user;
             let needs_stop = state.unit(key).is_some_and(UnitFact::needs_stop);
             let build = match (stops, state.has_data(key)) {
                 (true, true) if !changes_user => Build::BeforeShutdown,

@@ -119,7 +119,7 @@ mod tests {
     fn view(before: &Desired, edit: impl FnOnce(&mut Desired)) -> View<Desired> {
         View {
             before: Some(before.clone()),
-            ..View::of(before.with(edit).succeeding(before), observed(before))
+            ..View::of(before.with(edit).with_previous(before), observed(before))
         }
     }
 

@@ -8,7 +8,7 @@ use crate::{
         Desired,
         former::{Former, FormerPlace},
     },
-    lifecycle::meaning::Meaning,
+    lifecycle::machine_change::MachineChange,
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
 };
@@ -79,7 +79,7 @@ pub(crate) fn staying<'a>(
         let now = desired.nodes.get(key)?;
         Some((key, was, now))
     });
-    nodes.filter(|(_, was, now)| Meaning::of_nodes(was, now).stays)
+    nodes.filter(|(_, was, now)| MachineChange::between_nodes(was, now).keeps_host)
 }
 
 /// The configuration `before`, with the nodes in `keys` taken from the new configuration.

@@ -258,7 +258,7 @@ fn plan(configured: Desired, facts: &Observed) -> Diagnostics {
     let before = desired(3);
     // A plan has only what the refresh has stored.
     let facts = &Observed::stored(&facts.store());
-    let view = View::of(configured.succeeding(&before), facts.clone());
+    let view = View::of(configured.with_previous(&before), facts.clone());
     check(Stage::PlanChange, &View { before: Some(before), known: facts.clone(), ..view })
 }
 

@@ -14,14 +14,14 @@ use crate::{
     name::NodeKey,
     observation::observed::Observed,
     pki::renewal::unrenewable,
-    symptom::Kind,
+    problem::ProblemKind,
 };
 
 /// One difference. Code decides by `node` and `kind`, never by the sentence.
 pub(crate) struct Drift {
     /// `None` if it concerns the cluster as a whole.
     pub(crate) node: Option<NodeKey>,
-    pub(crate) kind: Kind,
+    pub(crate) kind: ProblemKind,
     pub(crate) sentence: String,
 }
 
@@ -44,9 +44,11 @@ pub(crate) fn drift_entries(state: &ClusterState<'_>) -> Vec<Drift> {
     // On the wrong machine everything would appear to be missing.
     let machines = machines::wrong_machine(state, &Observed::default()).into_iter();
     let mut entries: Vec<Drift> =
-        machines.map(|blocker| of_cluster(Kind::Drift, blocker.to_string())).collect();
+        machines.map(|blocker| of_cluster(ProblemKind::Drift, blocker.to_string())).collect();
     // In a split brain, the member list of one side says nothing about the other.
-    entries.extend(split_brain(state).map(|split| of_cluster(Kind::SplitBrain, split.to_string())));
+    entries.extend(
+        split_brain(state).map(|split| of_cluster(ProblemKind::SplitBrain, split.to_string())),
+    );
     if !entries.is_empty() {
         return entries;
     }
@@ -68,7 +70,11 @@ pub(crate) fn drift_entries(state: &ClusterState<'_>) -> Vec<Drift> {
         let is_invalid =
             |role| certificate(role).is_some_and(|fact| fact.is_outside_validity(host.now_ms));
         for conflict in state.port_conflicts(key) {
-            let kind = if conflict.held_address.is_some() { Kind::PortTaken } else { Kind::Drift };
+            let kind = if conflict.held_address.is_some() {
+                ProblemKind::PortTaken
+            } else {
+                ProblemKind::Drift
+            };
             add(key, kind, port_conflict::describe(desired, key, conflict));
         }
         for finding in found {
@@ -76,8 +82,8 @@ pub(crate) fn drift_entries(state: &ClusterState<'_>) -> Vec<Drift> {
                 continue;
             };
             let kind = match finding.remedy {
-                Remedy::Issue(role) if is_invalid(role) => Kind::InvalidCertificate,
-                _ => Kind::Drift,
+                Remedy::Issue(role) if is_invalid(role) => ProblemKind::InvalidCertificate,
+                _ => ProblemKind::Drift,
             };
             add(key, kind, sentence);
         }
@@ -85,7 +91,7 @@ pub(crate) fn drift_entries(state: &ClusterState<'_>) -> Vec<Drift> {
             unrenewable(&format!("the {role} certificate"), certificate(role)?, host.now_ms)
         });
         for sentence in renewals.chain(takeover::stale_copies(state, key)) {
-            add(key, Kind::Drift, sentence);
+            add(key, ProblemKind::Drift, sentence);
         }
     }
     entries

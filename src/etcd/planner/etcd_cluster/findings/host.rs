@@ -10,7 +10,7 @@ use crate::{
         render::install::{idle_timers, root_links, tool_links, units},
         state::{
             hosts::root_certificate::other_root, inputs::manifest::Manifest,
-            old_cluster::spares_home,
+            old_cluster::old_member_uses_default_data_dir,
         },
     },
     host::{
@@ -60,7 +60,7 @@ pub(super) fn prepared(
     }
     // A missing directory is reported through the files that are missing from it.
     for (path, mode) in desired.shared_directories() {
-        if path == names::HOME && spares_home(desired, host) {
+        if path == names::HOME && old_member_uses_default_data_dir(desired, host) {
             continue;
         }
         let sentence = host.files.get(path).and_then(|fact| directory_drift(path, fact, mode));

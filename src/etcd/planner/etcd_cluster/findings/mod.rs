@@ -24,7 +24,7 @@ use crate::{
         change::Desired,
         findings::space::Relief,
         names,
-        render::running::{as_it_runs, former_user},
+        render::running::{former_user, running_config},
         state::cluster::ClusterState,
     },
     name::NodeKey,
@@ -86,7 +86,7 @@ impl<'a> Findings<'a> {
     pub(crate) fn without_ca(state: &ClusterState<'a>) -> Self {
         let mut all = Self::all(state);
         all.0.retain(|key, _| {
-            let desired = as_it_runs(state, key);
+            let desired = running_config(state, key);
             let host = state.host(key);
             host.is_some_and(|host| certificates::are_valid(&desired, key, host))
         });
@@ -151,7 +151,7 @@ pub(crate) fn has_certificate(
     role: Role,
     fitness: Fitness,
 ) -> bool {
-    let desired = as_it_runs(state, key);
+    let desired = running_config(state, key);
     state.host(key).is_some_and(|host| match fitness {
         Fitness::Loadable => certificates::loadable(&desired, key, host, role).is_some(),
         Fitness::Intact => certificates::intact(&desired, key, host, role).is_some(),
@@ -208,7 +208,7 @@ fn findings(
             found.push(requested(Remedy::Prepare));
         }
     }
-    let desired = &*as_it_runs(state, key);
+    let desired = &*running_config(state, key);
     host::prepared(desired, key, host, &mut found);
     found.extend(revocation::lists(state, host));
     found.extend(token_key::finding(state, &desired.user, key));

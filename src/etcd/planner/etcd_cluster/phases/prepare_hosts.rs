@@ -17,7 +17,7 @@ use crate::{
         render::{files::fingerprint, running::has_ownership_mismatch},
         state::{
             cluster::ClusterState,
-            network::peer_urls::{is_expected_back, is_renamed},
+            network::peer_urls::{is_renamed, must_start_at_old_address},
             safety::may_disrupt_now,
         },
         step::Step,
@@ -158,7 +158,7 @@ fn defers_files(state: &ClusterState<'_>, findings: &Findings<'_>, key: &NodeKey
     }
     // The file may be the only thing that identifies this member in the member list.
     if (findings.has(key, Remedy::Update) && findings.needs_restart(key))
-        || is_expected_back(state, key)
+        || must_start_at_old_address(state, key)
         || stranded(state).contains(&key)
     {
         return true;

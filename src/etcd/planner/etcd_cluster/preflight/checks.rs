@@ -41,7 +41,7 @@ use crate::{
         },
         takeover,
     },
-    lifecycle::{creation, leave, on_hosts, symptoms},
+    lifecycle::{creation, leave, on_hosts, problems},
     observation::observed::Observed,
     options::attribute_of,
 };
@@ -160,7 +160,7 @@ pub(super) fn joining_hosts(view: &View, state: &ClusterState<'_>, diagnostics: 
 
 pub(super) fn new_addresses(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     if let Some(before) = &view.before {
-        let now = with_answers(view, view.answers.places.as_ref());
+        let now = with_answers(view, view.answers.port_probes.as_ref());
         admit_readdressed(before, &now, diagnostics);
         readdress::refuse_duplicates(&now, diagnostics);
     }
@@ -199,7 +199,7 @@ pub(super) fn planned_registration(
     state: &ClusterState<'_>,
     diagnostics: &mut Diagnostics,
 ) {
-    if state.hosts().next().is_some() || view.answers.show_move(&view.desired) {
+    if state.hosts().next().is_some() || view.answers.may_have_moved(&view.desired) {
         registration(view, state, diagnostics);
         return;
     }
@@ -380,7 +380,7 @@ pub(super) fn any_host_is_observed(
 
 pub(super) fn health(view: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     if !state.is_gone() {
-        symptoms::warn(view, diagnostics);
+        problems::warn(view, diagnostics);
         migration::warn(state, diagnostics);
         takeover::report(state, diagnostics);
     }

@@ -12,12 +12,13 @@ use crate::{
             files::{InitialState, files, files_to_join},
             gateway,
             revocation::{self, revocation_timer},
-            running::as_it_runs,
+            running::running_config,
         },
         spec::trust,
         state::{
-            cluster::ClusterState, inputs::origin::Origin, network::peer_urls::is_expected_back,
-            old_cluster::spares_home,
+            cluster::ClusterState, inputs::origin::Origin,
+            network::peer_urls::must_start_at_old_address,
+            old_cluster::old_member_uses_default_data_dir,
         },
     },
     host::{
@@ -72,7 +73,7 @@ pub fn spare_old_directory(
     key: &NodeKey,
     items: &mut Vec<Item>,
 ) {
-    if observed.host(key).is_some_and(|host| spares_home(desired, host)) {
+    if observed.host(key).is_some_and(|host| old_member_uses_default_data_dir(desired, host)) {
         items.retain(
             |item| !matches!(item, Item::SharedDirectory { path, .. } if path == names::HOME),
         );
@@ -163,7 +164,7 @@ pub fn written_without_restart(
     key: &NodeKey,
     phase: InitialState,
 ) -> Vec<Item> {
-    let desired = as_it_runs(state, key);
+    let desired = running_config(state, key);
     let path = desired.configuration_path(key);
     let observed = state.host(key).and_then(|host| host.files.get(&path));
     let is_current = |file: &RenderedFile| {
@@ -237,7 +238,7 @@ pub fn next_disks(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Item> {
     if !state.is_on_other_disks(key) {
         return Vec::new();
     }
-    let user = as_it_runs(state, key).user.clone();
+    let user = running_config(state, key).user.clone();
     data(&state.desired.with(|next| next.user = user), key)
 }
 
@@ -245,7 +246,7 @@ pub fn next_disks(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Item> {
 /// directory, or the missing unit of a member that starts with its previous configuration.
 pub fn to_start(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Item> {
     let desired = state.desired;
-    if is_expected_back(state, key) {
+    if must_start_at_old_address(state, key) {
         return missing_unit(state, key);
     }
     let node = &desired.nodes[key];
@@ -270,7 +271,7 @@ fn missing_unit(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Item> {
     if host.is_some_and(|host| host.files.contains_key(&path)) {
         return Vec::new();
     }
-    let running = as_it_runs(state, key);
+    let running = running_config(state, key);
     let files = files(&running, key, &state.desired.nodes[key], InitialState::Existing).into_iter();
     let unit = files.filter(|file| file.path == path).map(Item::File);
     unit.chain([Item::Reload]).collect()

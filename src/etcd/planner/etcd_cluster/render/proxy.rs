@@ -12,7 +12,7 @@ use crate::{
         render::{
             files::{InitialState, NO_PROXY},
             install::written,
-            running::as_it_runs,
+            running::running_config,
         },
         state::{cluster::ClusterState, network::peer_urls::has_lost_address},
     },
@@ -45,7 +45,7 @@ pub fn written_with_proxy(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Item> 
         address(desired, key)
     );
     let items =
-        written(&as_it_runs(state, key), key, InitialState::Existing).into_iter().map(|item| {
+        written(&running_config(state, key), key, InitialState::Existing).into_iter().map(|item| {
             match item {
                 Item::Absent(path) if path == unit_path(&proxy) => {
                     Item::File(RenderedFile::unit(&proxy, unit.clone()))

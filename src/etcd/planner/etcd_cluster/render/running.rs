@@ -42,7 +42,7 @@ pub(crate) fn former_user<'a>(
 pub(crate) fn has_ownership_mismatch(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     let name = names::unit(&state.desired.name, key);
     let unit = state.host(key).and_then(|host| host.units.get(&name));
-    let expected = as_it_runs(state, key);
+    let expected = running_config(state, key);
     let is_another = unit.is_some_and(|unit| !unit.user.is_empty() && unit.user != expected.user);
     is_another && !state.is_healthy(key)
 }
@@ -50,7 +50,7 @@ pub(crate) fn has_ownership_mismatch(state: &ClusterState<'_>, key: &NodeKey) ->
 /// The configuration that currently applies to a node's host. A member keeps its previous user,
 /// names and directories until it is restarted. Otherwise all members would lose access to their
 /// data and keys at once.
-pub fn as_it_runs<'a>(state: &ClusterState<'a>, key: &NodeKey) -> Cow<'a, Desired> {
+pub fn running_config<'a>(state: &ClusterState<'a>, key: &NodeKey) -> Cow<'a, Desired> {
     let former = state.host(key).and_then(|host| former_user(state.desired, key, host));
     let has_arrived =
         state.desired.change.former_places.contains_key(key) && has_arrived(state, key);

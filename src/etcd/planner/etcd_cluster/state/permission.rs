@@ -10,7 +10,7 @@ use formats::pki::role::{Role, common_name};
 use crate::{
     config::shell,
     etcd_cluster::{spec::trust::Trust, state::cluster::ClusterState},
-    symptom::{Kind, Symptom},
+    problem::{Problem, ProblemKind},
 };
 
 /// The consequence of the commands that [`denied`] gives, and the alternative.
@@ -79,7 +79,7 @@ pub(crate) fn explain(users: &[&str], denied: &str) -> [String; 2] {
 }
 
 /// Reports in advance that a failed member could not be replaced.
-pub(crate) fn symptom(state: &ClusterState<'_>) -> Option<Symptom> {
+pub(crate) fn problem(state: &ClusterState<'_>) -> Option<Problem> {
     let (desired, [why, commands]) = (state.desired, denied(state)?);
     let later = if desired.trust == Trust::Kept {
         let own = common_name(&desired.name, Role::Client);
@@ -89,16 +89,15 @@ pub(crate) fn symptom(state: &ClusterState<'_>) -> Option<Symptom> {
     } else {
         String::new()
     };
-    let symptom =
-        Symptom::new(Kind::AccessDenied, "the provider lacks permission to change members").detail(
-            format!(
+    let problem =
+        Problem::new(ProblemKind::AccessDenied, "the provider lacks permission to change members")
+            .detail(format!(
                 "{}. Until this is fixed, members cannot be added, removed or replaced, and no \
              pre-upgrade snapshot can be taken.",
                 why.replacen('a', "A", 1)
-            ),
-        );
+            ));
     Some(
-        symptom
+        problem
             .hint(format!("As an etcd user with the root role, {commands}.{later} {GRANT_CAVEAT}")),
     )
 }
@@ -151,7 +150,7 @@ mod tests {
         }
         let kept = desired(3).with(|next| next.trust = Trust::Kept);
         let detail =
-            symptom(&ClusterState::new(&kept, &facts)).expect("a problem").advice().concat();
+            problem(&ClusterState::new(&kept, &facts)).expect("a problem").advice().concat();
         for part in [
             "etcd has no user 'etcd server' or member-1, which",
             "`etcdctl user grant-role 'etcd server' root`; `etcdctl user add member-1 \

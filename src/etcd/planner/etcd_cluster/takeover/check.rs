@@ -34,11 +34,11 @@ use crate::{
             upkeep::stale_copies,
         },
     },
-    lifecycle::{meaning::Meaning, on_hosts::View},
+    lifecycle::{machine_change::MachineChange, on_hosts::View},
     name::NodeKey,
     observation::facts::{EtcdFact, HostFacts},
+    problem::{Problem, ProblemKind},
     release::version,
-    symptom::{Kind, Symptom},
 };
 
 const DAY_MS: i64 = 24 * 3_600_000;
@@ -376,7 +376,7 @@ fn check_all_members_listed(state: &ClusterState<'_>, diagnostics: &mut Diagnost
 const EXPIRY_WARNING_DAYS: i64 = 30;
 
 /// Kept certificates that expire soon. Only the previous tool can renew their originals.
-pub(crate) fn expiring_certificates(state: &ClusterState<'_>) -> Option<Symptom> {
+pub(crate) fn expiring_certificates(state: &ClusterState<'_>) -> Option<Problem> {
     let desired = state.desired;
     if desired.trust != Trust::Kept {
         return None;
@@ -393,7 +393,7 @@ pub(crate) fn expiring_certificates(state: &ClusterState<'_>) -> Option<Symptom>
     let first = state.nodes().filter_map(of_node).min();
     first.filter(|(days, _)| *days <= EXPIRY_WARNING_DAYS).map(|(days, key)| {
         let text = format!("certificates of the previous tool expire in {days} days");
-        Symptom::new(Kind::KeptCertificateExpires, text)
+        Problem::new(ProblemKind::KeptCertificateExpires, text)
             .at(Config::TAKE_OVER)
             .detail(format!(
                 "The first to expire is on {}, and this provider does not renew it.",
@@ -492,7 +492,7 @@ fn refuse_while_adopted(prior: &Desired, desired: &Desired, diagnostics: &mut Di
     }
     let joins = desired.nodes.iter().find(|(key, node)| {
         let before = prior.nodes.get(key);
-        before.is_none_or(|before| !Meaning::of_nodes(before, node).stays)
+        before.is_none_or(|before| !MachineChange::between_nodes(before, node).keeps_host)
     });
     if let Some((key, _)) = joins {
         diagnostics

@@ -5,10 +5,10 @@ use crate::{
     etcd_cluster::fixture::{NOW_MS, etcd_mut, host_mut, lose, stop, without_quorum},
     etcd_status::fixture::cluster,
     observation::observed::Observed,
-    symptom::Kind,
+    problem::ProblemKind,
 };
 
-fn rated(change: impl Fn(&mut Observed)) -> Vec<(Health, Kind)> {
+fn rated(change: impl Fn(&mut Observed)) -> Vec<(Health, ProblemKind)> {
     let problems = cluster(change).problems.into_iter();
     problems.map(|problem| (problem.health, problem.kind)).collect()
 }
@@ -29,7 +29,7 @@ fn lost_quorum_is_critical() {
         stop(observed, "3");
         without_quorum(observed);
     });
-    assert_eq!(problems[0], (Health::Critical, Kind::QuorumLost));
+    assert_eq!(problems[0], (Health::Critical, ProblemKind::QuorumLost));
     assert_eq!(problems.len(), 4, "{problems:?}");
 }
 
@@ -40,7 +40,7 @@ fn an_unreachable_cluster_is_unknown() {
             lose(observed, node);
         }
     });
-    assert_eq!(problems[0], (Health::Unknown, Kind::HostsUnreachable));
+    assert_eq!(problems[0], (Health::Unknown, ProblemKind::HostsUnreachable));
     assert_eq!(problems.len(), 4, "{problems:?}");
 }
 

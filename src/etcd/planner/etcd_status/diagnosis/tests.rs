@@ -115,7 +115,7 @@ fn a_stopped_ca_comes_before_its_symptom_and_is_no_firewall() {
         host: "10.0.1.10".to_owned(),
         consumers: None,
         expires_at: None,
-        problems: vec![Symptom::repairable(Kind::CaDown, "step-ca is stopped")],
+        problems: vec![Problem::repairable(ProblemKind::CaDown, "step-ca is stopped")],
     };
     let findings = diagnose(&desired, &observed, &[schedule()], Some(&ca)).problems;
     assert!(!findings[1].advice().concat().contains("port"));
@@ -188,7 +188,7 @@ fn reports_expiring_certificates_of_the_previous_tool() {
 #[test]
 fn the_drift_of_a_dependent_takes_one_line_while_quorum_is_lost() {
     let cluster = desired(3);
-    let missing = |file| Symptom::repairable(Kind::Drift, format!("{file} is missing"));
+    let missing = |file| Problem::repairable(ProblemKind::Drift, format!("{file} is missing"));
     let dependents = [Dependent { problems: ["a", "b", "c"].map(missing).into(), ..schedule() }];
     let drift = |facts: &Observed| -> Vec<String> {
         let problems = diagnose(&cluster, facts, &dependents, None).problems.into_iter();

@@ -106,7 +106,7 @@ async fn list(access: &HostAccess, place: Place<'_>, limit: u32) -> BackupListin
             });
             listing.backups = backups.collect();
             let windows = response.recovery_windows.iter().map(|window| RecoveryWindow {
-                cluster_id: host::shown(&window.cluster_id),
+                cluster_id: host::sanitize(&window.cluster_id),
                 from_time: Timestamp(window.from_s.saturating_mul(1000)),
                 to_time: Timestamp(window.to_s.saturating_mul(1000)),
                 from_revision: window.from_revision,

@@ -46,7 +46,7 @@ pub(in crate::command) fn run(arguments: &RecoverArguments) -> CommandResult {
             write(&found, Path::new(output), arguments.disable_auth)
                 .await
                 .map_err(|error| format!("{output} was not written: {error}"))?;
-            return Ok(host::shown(
+            return Ok(host::sanitize(
                 format!("Wrote {output} from {}. {}", found.name, found.replay.remarks.join(" "))
                     .trim(),
             ) + "\n");

@@ -8,7 +8,7 @@ use planner::config::{
     node::NodeConfig,
     nodes::{NODES, Nodes},
 };
-use planner::lifecycle::meaning::Meaning;
+use planner::lifecycle::machine_change::MachineChange;
 use runtime::diagnostics;
 
 use super::{Logins, access::Access};
@@ -66,7 +66,8 @@ pub(super) fn plan(logins: Option<&Logins>, prior: &Access, nodes: &Nodes) -> Ma
     };
     map_of(nodes.iter().filter_map(|(key, node)| {
         logins.first_use(node)?;
-        let stays = prior.nodes.get(key).is_some_and(|old| Meaning::of(old, node).keeps_pin);
+        let stays =
+            prior.nodes.get(key).is_some_and(|old| MachineChange::between(old, node).keeps_pin);
         let kept = pinned(pins, key).filter(|_| stays);
         Some((key.clone(), kept.map_or_else(Attr::unknown, Attr::from)))
     }))
@@ -78,8 +79,9 @@ pub(super) fn check(logins: &Logins, prior: &Nodes, planned: &Nodes) -> Diagnost
     let mut diagnostics = Diagnostics::new();
     for (key, old) in &prior.entries {
         let new = planned.get(key);
-        let stays =
-            new.is_some_and(|new| new.host_key.is_none() && Meaning::of(old, new).keeps_pin);
+        let stays = new.is_some_and(|new| {
+            new.host_key.is_none() && MachineChange::between(old, new).keeps_pin
+        });
         let mismatch = logins.first_use(old).and_then(|first_use| first_use.mismatch());
         if let Some(error) = mismatch.filter(|_| stays) {
             let summary = format!("The host key of {} has changed", old.host);

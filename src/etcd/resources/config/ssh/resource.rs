@@ -17,7 +17,7 @@ use planner::config::{
     nodes::Nodes,
     timeouts::Operation,
 };
-use planner::lifecycle::meaning::Meaning;
+use planner::lifecycle::machine_change::MachineChange;
 use runtime::setup::ready;
 use tf_plugin::provider::{Change, Current, Identity, Import, Outcome, Plan, Resource};
 
@@ -321,9 +321,10 @@ fn strip_change(change: Change) -> Change {
 fn new_machines(prior: &Nodes, planned: &Nodes) -> BTreeMap<String, NodeConfig> {
     let mut nodes = planned.entries.clone();
     nodes.retain(|key, node| {
-        prior
-            .get(key)
-            .map_or_else(|| node.machine.is_some(), |old| Meaning::of(old, node).awaits_boot)
+        prior.get(key).map_or_else(
+            || node.machine.is_some(),
+            |old| MachineChange::between(old, node).awaits_boot,
+        )
     });
     nodes
 }

@@ -23,7 +23,7 @@ use crate::{
     config::ssh,
     context::{Context, Shared},
     etcd_cluster::{EtcdCluster, certify, config, work},
-    on_hosts::{Job, Kind as _, Target, observe::unobserved},
+    on_hosts::{Job, ResourceType as _, Target, observe::unobserved},
     remote::{hosts::Hosts, session},
 };
 

@@ -16,7 +16,7 @@ use runtime::{
     executor::{Ensure, Retry, Work as _},
 };
 
-use super::{ClusterWork, held};
+use super::{ClusterWork, lock_ignoring_poison};
 use crate::backup::access;
 
 /// Interval between health checks.
@@ -30,7 +30,8 @@ impl ClusterWork<'_> {
         let from = restore.map(|restore| restore.from.clone());
         let in_progress = cluster::Restored::begin(restore, from.unwrap_or_default(), 0);
         // With that record, the member may already have been started this way.
-        let recorded = held(&self.last).manifest(key).and_then(|manifest| manifest.restored);
+        let recorded =
+            lock_ignoring_poison(&self.last).manifest(key).and_then(|manifest| manifest.restored);
         if recorded.as_ref() != Some(&in_progress) {
             self.copy_data(key).await?;
         }
@@ -52,7 +53,7 @@ impl ClusterWork<'_> {
     async fn copy_data(&self, key: &NodeKey) -> Result<(), HostError> {
         self.control_all(&[key], Verb::Stop).await?;
         let paths = self.current_configuration(key).paths(key);
-        let incarnation = cluster::incarnation(self.desired, &held(&self.last));
+        let incarnation = cluster::incarnation(self.desired, &lock_ignoring_poison(&self.last));
         // An earlier recovery may have been abandoned after its copy.
         let trigger = self.desired.restore_trigger().unwrap_or_default();
         let recovery = formats::digest::sha256(format!("{} {trigger}", self.desired.id).as_bytes());
@@ -62,7 +63,7 @@ impl ClusterWork<'_> {
             wal_path: paths.separate_wal().unwrap_or_default(),
             path: paths.data,
             label: format!("before-incarnation-{}-{}", incarnation + 1, &recovery[..8]),
-            now_ms: held(&self.last).host(key).map_or(0, |host| host.now_ms),
+            now_ms: lock_ignoring_poison(&self.last).host(key).map_or(0, |host| host.now_ms),
         };
         let label = self.desired.label(key);
         let warning = match self.hosts.call(key, "CopyData", rpc!(copy_data, request)).await {
@@ -79,7 +80,7 @@ impl ClusterWork<'_> {
                 format!("{} The recovery continued without a copy.", sentence(&error.line())),
             ),
         };
-        held(self.job.warnings).push(warning);
+        lock_ignoring_poison(self.job.warnings).push(warning);
         Ok(())
     }
 

@@ -10,7 +10,7 @@ use planner::{
 };
 use runtime::{diagnostics::HostError, executor::Ensure};
 
-use super::{ClusterWork, held};
+use super::{ClusterWork, lock_ignoring_poison};
 use crate::{
     download::Project,
     remote::{binaries, requests::control},
@@ -21,8 +21,8 @@ impl ClusterWork<'_> {
         let root = self.root.get_or_try_init(|| self.find_root()).await?;
         let desired = &*self.current_configuration(key);
         let mut items = cluster::prepared(desired, key, root);
-        cluster::spare_old_directory(desired, &held(&self.last), key, &mut items);
-        let revoked = &self.revoked | &held(&self.last).revoked();
+        cluster::spare_old_directory(desired, &lock_ignoring_poison(&self.last), key, &mut items);
+        let revoked = &self.revoked | &lock_ignoring_poison(&self.last).revoked();
         items.extend(cluster::revocation_list(desired, revoked));
         items.extend(cluster::next_disks(&self.state(), key));
         let mut request = self.request(items);
@@ -45,7 +45,7 @@ impl ClusterWork<'_> {
         defers_step_cli: bool,
     ) -> Result<Ensure, HostError> {
         let installed = self.install_release(self.desired, key, defers_step_cli).await?;
-        held(&self.archives).extend([installed.archive]);
+        lock_ignoring_poison(&self.archives).extend([installed.archive]);
         Ok(installed.ensure)
     }
 
@@ -72,7 +72,8 @@ impl ClusterWork<'_> {
         key: &NodeKey,
         defers_step_cli: bool,
     ) -> Result<binaries::Installed, HostError> {
-        let machine = held(&self.last).host(key).map(|host| host.architecture.clone());
+        let machine =
+            lock_ignoring_poison(&self.last).host(key).map(|host| host.architecture.clone());
         let machine = machine.unwrap_or_default();
         let installation = binaries::Installation {
             owner: &self.owner(),
@@ -114,7 +115,7 @@ impl ClusterWork<'_> {
 
     /// The configuration that a node's host should have at this point of the change.
     pub(super) fn current_configuration(&self, key: &NodeKey) -> std::borrow::Cow<'_, Desired> {
-        cluster::as_it_runs(&self.state(), key)
+        cluster::running_config(&self.state(), key)
     }
 
     /// Stops a member and transfers its data, keys and unit to the configured user. If interrupted,
@@ -123,7 +124,7 @@ impl ClusterWork<'_> {
         // Do this while the member still runs, so that a failure causes no outage.
         self.ensure(key, vec![cluster::user(self.desired)]).await?;
         self.control_member(key, Verb::Stop).await?;
-        let located = held(&self.last).located(self.desired, key);
+        let located = lock_ignoring_poison(&self.last).located(self.desired, key);
         self.ensure(key, cluster::ownership_transfer(&located, key)).await?;
         Ok(())
     }

@@ -24,7 +24,7 @@ use runtime::{
     executor::{Ensure, Retry},
 };
 
-use super::{ClusterWork, OBSERVE_TIMEOUT, Waiting, held};
+use super::{ClusterWork, OBSERVE_TIMEOUT, Waiting, lock_ignoring_poison};
 use crate::{
     etcd_cluster::observe,
     remote::{
@@ -69,7 +69,7 @@ fn is_down(unit: &UnitFact) -> bool {
 impl ClusterWork<'_> {
     /// A stopped member starts with the content of its files, so record that first.
     pub(super) async fn start(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        if cluster::downgrade_blocks_start(self.desired, &held(&self.last), key) {
+        if cluster::downgrade_blocks_start(self.desired, &lock_ignoring_poison(&self.last), key) {
             self.maintain(&self.healthy_peer(key)?, Work::CancelDowngrade, "").await?;
         }
         let items = cluster::to_start(&self.state(), key);
@@ -85,16 +85,17 @@ impl ClusterWork<'_> {
 
     /// Stops a member, unless an earlier attempt of the current full restart has stopped it.
     pub(super) async fn stop_once(&self, key: &NodeKey) -> Result<(), HostError> {
-        if !held(&self.stopped_together).contains(key) {
+        if !lock_ignoring_poison(&self.stopped_together).contains(key) {
             self.stop(key).await?;
-            held(&self.stopped_together).insert(key.clone());
+            lock_ignoring_poison(&self.stopped_together).insert(key.clone());
         }
         Ok(())
     }
 
     pub(super) async fn healthy(&self, nodes: &[NodeKey]) -> Result<Ensure, HostError> {
         // Query only the members, with a short timeout: a read would block until there is a leader.
-        let is_late = held(&self.waiting).is_some_and(|waiting| waiting.is_diagnosed);
+        let is_late =
+            lock_ignoring_poison(&self.waiting).is_some_and(|waiting| waiting.is_diagnosed);
         let queries = join_all(nodes.iter().map(|key| async move {
             let query = EtcdQuery {
                 timeout_ms: if is_late { LATE_QUERY_TIMEOUT_MS } else { QUERY_TIMEOUT_MS },
@@ -107,7 +108,7 @@ impl ClusterWork<'_> {
             };
             (key, self.hosts.observe(key, request).await)
         }));
-        let mut observed = held(&self.last).clone();
+        let mut observed = lock_ignoring_poison(&self.last).clone();
         let mut down = Vec::new();
         for (key, response) in queries.await {
             let response = response?;
@@ -119,7 +120,7 @@ impl ClusterWork<'_> {
         }
         for key in down {
             if cluster::awaits_rejoin(&ClusterState::new(self.desired, &observed), key) {
-                *held(&self.waiting) = None;
+                *lock_ignoring_poison(&self.waiting) = None;
                 return Ok(Ensure::NotNeeded);
             }
             // Start it again and wait, to learn why it exits.
@@ -132,9 +133,9 @@ impl ClusterWork<'_> {
         let first = sick.first().map(|key| (*key).clone());
         // Always keep the observation: the meaning of a failure depends on whether there was a
         // quorum.
-        *held(&self.last) = observed;
+        *lock_ignoring_poison(&self.last) = observed;
         let Some(first) = first else {
-            *held(&self.waiting) = None;
+            *lock_ignoring_poison(&self.waiting) = None;
             return Ok(Ensure::NotNeeded);
         };
         Err(self.not_healthy_error(&first, why).await)
@@ -152,7 +153,7 @@ impl ClusterWork<'_> {
             verb: verb.into(),
             no_block: false,
             timeout_ms: START_TIMEOUT_MS,
-            limits_shutdown: cluster::limits_shutdown(&held(&self.last), key),
+            limits_shutdown: cluster::limits_shutdown(&lock_ignoring_poison(&self.last), key),
         };
         requests::control_unit(self.hosts, key, request).await
     }
@@ -168,19 +169,20 @@ impl ClusterWork<'_> {
     /// The error for a started member that is not healthy yet. It is retried until a timeout,
     /// unless the member cannot reach its peers.
     async fn not_healthy_error(&self, key: &NodeKey, lacks: String) -> HostError {
-        let Waiting { since, is_diagnosed } = *held(&self.waiting).get_or_insert_with(Waiting::new);
+        let Waiting { since, is_diagnosed } =
+            *lock_ignoring_poison(&self.waiting).get_or_insert_with(Waiting::new);
         let is_over = since.elapsed() >= HEALTH_TIMEOUT;
         if since.elapsed() < DIAGNOSE_AFTER || (is_diagnosed && !is_over) {
             return HostError::NotYet(lacks);
         }
-        if let Some(waiting) = &mut *held(&self.waiting) {
+        if let Some(waiting) = &mut *lock_ignoring_poison(&self.waiting) {
             waiting.is_diagnosed = true;
         }
         let observed = self.diagnose().await;
         let unit = names::unit(&self.desired.name, key);
         let unit_fact = observed.host(key).and_then(|host| host.units.get(&unit));
         if let Some(fact) = unit_fact.filter(|fact| !fact.setup_error.is_empty()) {
-            *held(&self.waiting) = None;
+            *lock_ignoring_poison(&self.waiting) = None;
             let host = &self.hosts.target(key).host;
             return HostError::refused(
                 format!("{}; {lacks}", fact.setup_error),
@@ -195,27 +197,31 @@ impl ClusterWork<'_> {
             && let Some(refusal) =
                 ClusterState::new(self.desired, &observed).unresolved_refusal(key)
         {
-            *held(&self.waiting) = None;
+            *lock_ignoring_poison(&self.waiting) = None;
             return refusal.into();
         }
         // A member that started listening between two probes looks like a firewall, so probe again.
         if !cluster::cut_off(&ClusterState::new(self.desired, &observed), &[key]).is_empty()
             && let Some(error) = self.blocked_port(&[key], &lacks).await
         {
-            *held(&self.waiting) = None;
+            *lock_ignoring_poison(&self.waiting) = None;
             return error;
         }
         if !is_over {
             return HostError::NotYet(lacks);
         }
-        *held(&self.waiting) = None;
+        *lock_ignoring_poison(&self.waiting) = None;
         let reason = unit_fact.map_or("", |unit| &unit.reason);
         let log_excerpt = match reason {
             "" => String::new(),
             reason => format!(". etcd logged:{}", host::indented(reason)),
         };
         let mut hints = vec![requests::journal(&unit, &self.hosts.target(key).host)];
-        hints.extend(cluster::start_hints(&self.state(), key, held(&self.notes).is_bootstrapped()));
+        hints.extend(cluster::start_hints(
+            &self.state(),
+            key,
+            lock_ignoring_poison(&self.notes).is_bootstrapped(),
+        ));
         HostError::refused(
             format!("{lacks} {} s after the start{log_excerpt}", HEALTH_TIMEOUT.as_secs()),
             hints.join(" "),
@@ -227,13 +233,13 @@ impl ClusterWork<'_> {
         Observed::of(observe_hosts(self.hosts, &self.owner(), OBSERVE_TIMEOUT, request).await.0)
     }
 
-    /// The error for `symptom`, if peer connections to or from these nodes are blocked.
-    async fn blocked_port(&self, keys: &[&NodeKey], symptom: &str) -> Option<HostError> {
+    /// The error for `problem`, if peer connections to or from these nodes are blocked.
+    async fn blocked_port(&self, keys: &[&NodeKey], problem: &str) -> Option<HostError> {
         let state = ClusterState::new(self.desired, &self.diagnose().await);
         let cut_off = cluster::cut_off(&state, keys);
         (!cut_off.is_empty()).then(|| {
             HostError::refused(
-                format!("{}; {symptom}", cut_off.join("; ")),
+                format!("{}; {problem}", cut_off.join("; ")),
                 cluster::firewall_hint_for_peers(&state),
             )
         })
@@ -274,16 +280,16 @@ impl ClusterWork<'_> {
     pub(super) async fn restart_all(&self, nodes: &[NodeKey]) -> Result<Ensure, HostError> {
         let stops = join_all(nodes.iter().map(|key| self.stop_once(key))).await;
         let mut stopped = nodes.to_vec();
-        stopped.retain(|key| held(&self.stopped_together).contains(key));
+        stopped.retain(|key| lock_ignoring_poison(&self.stopped_together).contains(key));
         let started = self.start_all(&stopped).await;
         stops.into_iter().collect::<Result<(), _>>().and(started)?;
-        held(&self.stopped_together).clear();
+        lock_ignoring_poison(&self.stopped_together).clear();
         Ok(Ensure::Updated)
     }
 
     /// The node whose member receives membership changes.
     fn healthy_peer(&self, key: &NodeKey) -> Result<NodeKey, HostError> {
-        let via = cluster::healthy_peer(self.desired, &held(&self.last), key);
+        let via = cluster::healthy_peer(self.desired, &lock_ignoring_poison(&self.last), key);
         Ok(via?.clone())
     }
 
@@ -294,7 +300,7 @@ impl ClusterWork<'_> {
     /// Returns where each of the member's directories has gone.
     pub(super) async fn move_aside(&self, key: &NodeKey) -> Result<Vec<String>, HostError> {
         let mut moved_to = Vec::new();
-        let now_ms = held(&self.last).host(key).map_or(0, |host| host.now_ms);
+        let now_ms = lock_ignoring_poison(&self.last).host(key).map_or(0, |host| host.now_ms);
         // Move the WAL first: without it, the unit does not start.
         for path in self.current_configuration(key).paths(key).directories().into_iter().rev() {
             let request = SetDataAsideRequest {
@@ -319,7 +325,9 @@ impl ClusterWork<'_> {
         member_id: u64,
         peer_url: &str,
     ) -> Result<Ensure, HostError> {
-        let via = cluster::healthy_peer_or_self(self.desired, &held(&self.last), key)?.clone();
+        let via =
+            cluster::healthy_peer_or_self(self.desired, &lock_ignoring_poison(&self.last), key)?
+                .clone();
         let request = MemberRequest {
             etcd: Some(observe::member(self.desired, &via)),
             member_id,
@@ -332,12 +340,13 @@ impl ClusterWork<'_> {
     /// Records on the hosts the peer URL that this step adds or removes. One host is enough.
     pub(super) async fn note_before(&self, step: &cluster::Step) -> Result<(), HostError> {
         let is_new = |key: &NodeKey| self.job.view.joining.contains(key);
-        let notes = cluster::notes_before(step, self.desired, &held(&self.last), is_new);
+        let notes =
+            cluster::notes_before(step, self.desired, &lock_ignoring_poison(&self.last), is_new);
         let writes = notes.into_iter().map(|(key, manifest)| async move {
             let mut request = self.request(Vec::new());
             request.manifest = Some(manifest.to_json());
             requests::ensure(self.hosts, key, request).await?;
-            held(&self.notes).wrote(key, &manifest);
+            lock_ignoring_poison(&self.notes).wrote(key, &manifest);
             Ok(())
         });
         let written = join_all(writes).await;
@@ -355,7 +364,11 @@ impl ClusterWork<'_> {
                 return error;
             }
             HostError::refused(
-                format!("{}; {}", error.line(), self.desired.status(&held(&self.last))),
+                format!(
+                    "{}; {}",
+                    error.line(),
+                    self.desired.status(&lock_ignoring_poison(&self.last))
+                ),
                 "etcd adds a member only if the running members form a quorum of the enlarged \
                      cluster. Recover or replace the other members first.",
             )
@@ -374,16 +387,16 @@ impl ClusterWork<'_> {
         let request = MemberRequest { etcd, member_id, peer_urls: Vec::new() };
         let call = self.hosts.call(&via, "PromoteLearner", rpc!(promote_learner, request));
         let Err(error) = call.await else {
-            *held(&self.waiting) = None;
+            *lock_ignoring_poison(&self.waiting) = None;
             return Ok(Ensure::Updated);
         };
         // Transferring a large database takes longer than the usual wait for a "not yet" response.
         let is_behind = runs && error.line().contains(LEARNER_NOT_READY);
-        let since = held(&self.waiting).get_or_insert_with(Waiting::new).since;
+        let since = lock_ignoring_poison(&self.waiting).get_or_insert_with(Waiting::new).since;
         if since.elapsed() >= PROMOTION_PROBE_INTERVAL
             || (!is_behind && self.hosts.retry(&error) == Retry::Permanent)
         {
-            *held(&self.waiting) = None;
+            *lock_ignoring_poison(&self.waiting) = None;
             // A follower forwards the request to the leader's peer port.
             let involved = [key, &via];
             if let Some(blocked) =

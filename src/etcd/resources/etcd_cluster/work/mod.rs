@@ -41,7 +41,7 @@ use runtime::{
 use semver::Version;
 use tokio::{sync::OnceCell, time::Instant};
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 pub(super) use rollout::{converge_once, run};
 use step_log::StepLog;
 
@@ -93,7 +93,7 @@ struct ClusterWork<'a> {
 impl<'a> ClusterWork<'a> {
     /// The state at the latest observation.
     fn state(&self) -> ClusterState<'a> {
-        ClusterState::new(self.desired, &held(&self.last))
+        ClusterState::new(self.desired, &lock_ignoring_poison(&self.last))
     }
 
     fn new(
@@ -126,12 +126,16 @@ impl<'a> ClusterWork<'a> {
 
     /// Whether the cluster may already hold data.
     fn exists(&self) -> bool {
-        may_hold_data(self.desired, &held(&self.last), &held(&self.notes))
+        may_hold_data(
+            self.desired,
+            &lock_ignoring_poison(&self.last),
+            &lock_ignoring_poison(&self.notes),
+        )
     }
 
     fn take(&self, observed: Observed) {
-        held(&self.notes).take(&observed);
-        *held(&self.last) = observed;
+        lock_ignoring_poison(&self.notes).take(&observed);
+        *lock_ignoring_poison(&self.last) = observed;
     }
 
     fn owner(&self) -> String {
@@ -153,17 +157,21 @@ impl<'a> ClusterWork<'a> {
         note: Note,
         mut request: EnsureRequest,
     ) -> Result<Ensure, HostError> {
-        let manifest = held(&self.notes).manifest(self.desired, key, note);
+        let manifest = lock_ignoring_poison(&self.notes).manifest(self.desired, key, note);
         request.manifest = Some(manifest.to_json());
         let done = requests::ensure(self.hosts, key, request).await?;
-        held(&self.notes).wrote(key, &manifest);
+        lock_ignoring_poison(&self.notes).wrote(key, &manifest);
         Ok(done)
     }
 
     async fn observe_hosts(&self) -> Result<(Facts, Vec<HostError>), HostError> {
         self.await_cluster_version().await?;
-        let is_creation = held(&self.run).is_creation();
-        let departed = observe::Departed::of(self.desired, &self.job.view.known, &held(&self.last));
+        let is_creation = lock_ignoring_poison(&self.run).is_creation();
+        let departed = observe::Departed::of(
+            self.desired,
+            &self.job.view.known,
+            &lock_ignoring_poison(&self.last),
+        );
         Ok(observe::before_wave(self.hosts, self.desired, OBSERVE_TIMEOUT, is_creation, &departed)
             .await)
     }
@@ -171,7 +179,7 @@ impl<'a> ClusterWork<'a> {
     /// The error for a host that became unreachable during this run, while it is still being waited
     /// for.
     fn became_unreachable(&self, troubles: Vec<HostError>) -> Option<HostError> {
-        let last = held(&self.last);
+        let last = lock_ignoring_poison(&self.last);
         troubles.into_iter().find(|error| {
             let key = error.key();
             let was_observed = key.is_some_and(|key| last.host(key).is_some());
@@ -191,16 +199,17 @@ impl Work for ClusterWork<'_> {
             ca_firewalls::add(&self.job.target.ca, &mut facts).await;
             let observed = Observed::of(facts).with_revoked(&self.revoked);
             let is_observed = observed.hosts.values().any(|fact| fact.known().is_some());
-            if (held(&self.run).needs_every_host(&observed) || !is_observed) && !troubles.is_empty()
+            if (lock_ignoring_poison(&self.run).needs_every_host(&observed) || !is_observed)
+                && !troubles.is_empty()
             {
                 return Err(troubles.swap_remove(0));
             }
             if !is_observed {
                 return Err(HostError::NotYet("no host responds".to_owned()));
             }
-            let plan = held(&self.run).next(self.desired, &observed)?;
+            let plan = lock_ignoring_poison(&self.run).next(self.desired, &observed)?;
             let transient = || {
-                let elapsed = (*held(&self.changed))?.elapsed();
+                let elapsed = (*lock_ignoring_poison(&self.changed))?.elapsed();
                 Some(HostError::NotYet(transient_fault(&plan, &observed, elapsed)?.to_owned()))
             };
             let wave = plan.wave();
@@ -210,7 +219,7 @@ impl Work for ClusterWork<'_> {
             {
                 return Err(error);
             }
-            held(&self.run).follow(self.desired, &observed, &plan);
+            lock_ignoring_poison(&self.run).follow(self.desired, &observed, &plan);
             self.take(observed);
             self.steps.expect(&plan.steps);
             // Before the wave, whose steps write manifests concurrently.
@@ -230,9 +239,9 @@ impl Work for ClusterWork<'_> {
             self.steps.start(step);
             let ensure = self.run_step(step).await?;
             self.steps.complete(step, ensure, self.job.locked);
-            held(&self.run).complete(step);
+            lock_ignoring_poison(&self.run).complete(step);
             if ensure != Ensure::NotNeeded {
-                *held(&self.changed) = Some(Instant::now());
+                *lock_ignoring_poison(&self.changed) = Some(Instant::now());
             }
             Ok(ensure)
         })
@@ -243,7 +252,11 @@ impl Work for ClusterWork<'_> {
     }
 
     fn may_overlap(&self, running: &Step, next: &Step) -> bool {
-        held(&self.run).may_overlap(&held(&self.last), running, next)
+        lock_ignoring_poison(&self.run).may_overlap(
+            &lock_ignoring_poison(&self.last),
+            running,
+            next,
+        )
     }
 
     fn retry(&self, error: &HostError) -> Retry {
@@ -263,7 +276,7 @@ fn listed(member_id: Option<u64>) -> Result<u64, HostError> {
 
 impl ClusterWork<'_> {
     async fn run_step(&self, step: &Step) -> Result<Ensure, HostError> {
-        let defers_step_cli = held(&self.run).defers_step_cli();
+        let defers_step_cli = lock_ignoring_poison(&self.run).defers_step_cli();
         match step {
             Step::PrepareHost { node } => self.prepare(node).await,
             Step::InstallTmpfilesRule { node } => self.install_tmpfiles_rule(node).await,
@@ -275,7 +288,7 @@ impl ClusterWork<'_> {
             },
             Step::IssueCertificate { node, role } => self.issue(node, *role).await,
             Step::WriteFiles { node, requires_restart } => {
-                let phase = held(&self.notes).phase();
+                let phase = lock_ignoring_poison(&self.notes).phase();
                 if *requires_restart {
                     self.write(node, phase, Note::NeedsRestart).await
                 } else {
@@ -309,7 +322,8 @@ impl ClusterWork<'_> {
                 self.write_without_restart(node, InitialState::Existing, Note::Bootstrapped).await
             }
             Step::MoveLeader { node, to } => {
-                let successor = held(&self.last).member(to).map_or(0, |etcd| etcd.member_id);
+                let successor =
+                    lock_ignoring_poison(&self.last).member(to).map_or(0, |etcd| etcd.member_id);
                 self.move_leader(Route::Own(node.clone()), successor).await
             }
             Step::UpdateMember { node, member_id, peer_url } => {

@@ -8,7 +8,7 @@ use planner::{
 };
 use runtime::{diagnostics::HostError, executor::Ensure};
 
-use super::{ClusterWork, held};
+use super::{ClusterWork, lock_ignoring_poison};
 use crate::remote::requests::control;
 
 impl ClusterWork<'_> {
@@ -23,7 +23,7 @@ impl ClusterWork<'_> {
             control(self.hosts, key, &self.owner(), &unit, Verb::Start, false).await
         });
         join_all(starts).await.into_iter().try_for_each(|result| result.map(drop))?;
-        held(&self.stopped_together).clear();
+        lock_ignoring_poison(&self.stopped_together).clear();
         Ok(Ensure::Updated)
     }
 }

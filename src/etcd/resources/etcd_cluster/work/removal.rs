@@ -11,12 +11,12 @@ use planner::{
 };
 use runtime::{diagnostics::HostError, executor::Ensure};
 
-use super::{ClusterWork, held};
+use super::{ClusterWork, lock_ignoring_poison};
 use crate::{etcd_cluster::observe, remote::requests::ensured};
 
 impl ClusterWork<'_> {
     pub(super) fn route(&self, key: &NodeKey) -> Result<Route, Diagnostic> {
-        Route::of(self.desired, &held(&self.last), key)
+        Route::of(self.desired, &lock_ignoring_poison(&self.last), key)
     }
 
     /// The node whose host sends a request, and its query.
@@ -35,7 +35,7 @@ impl ClusterWork<'_> {
         member_id: u64,
         plan: impl FnOnce(&Observed) -> Result<Handover, Diagnostic>,
     ) -> Result<Ensure, HostError> {
-        let Handover { leader, successor, route } = plan(&held(&self.last))?;
+        let Handover { leader, successor, route } = plan(&lock_ignoring_poison(&self.last))?;
         for leader in leader {
             if let Err(error) = self.move_leader(leader, successor).await {
                 tracing::warn!(%error, "the departing member did not transfer leadership");

@@ -18,7 +18,7 @@ use planner::{
 };
 use runtime::{diagnostics::HostError, executor::Ensure, progress::Progress};
 
-use super::{ClusterWork, held};
+use super::{ClusterWork, lock_ignoring_poison};
 use crate::{
     etcd_cluster::disk_source,
     remote::requests::control_unit,
@@ -37,7 +37,7 @@ impl ClusterWork<'_> {
         nodes: &[NodeKey],
         stops: bool,
     ) -> Result<Ensure, HostError> {
-        let from = cluster::backup_to_restore(self.desired, &held(&self.last));
+        let from = cluster::backup_to_restore(self.desired, &lock_ignoring_poison(&self.last));
         let backup = Box::pin(self.open(&from)).await?;
         let unsuitable = match &backup.manifest {
             Some(manifest) => cluster::check_backup(self.desired, manifest),
@@ -46,8 +46,11 @@ impl ClusterWork<'_> {
         if let Some(refusal) = unsuitable {
             return Err(refusal.into());
         }
-        let bump =
-            cluster::revision_bump(self.desired, &held(&self.last), backup.manifest.as_ref());
+        let bump = cluster::revision_bump(
+            self.desired,
+            &lock_ignoring_poison(&self.last),
+            backup.manifest.as_ref(),
+        );
         let in_progress = Restored::begin(self.desired.restore.as_ref(), backup.name.clone(), bump);
         let rules = Box::pin(self.keep_rules(nodes, &backup)).await?;
         let parts = NodeRestore::all(&self.state(), nodes, stops, !backup.sha256().is_empty());
@@ -71,7 +74,7 @@ impl ClusterWork<'_> {
         if stops {
             tracing::info!("stopping all members to replace their data");
             try_join_all(nodes.iter().map(|key| self.mark(key, &in_progress, false))).await?;
-            let shutdown = cluster::shutdown(self.desired, &held(&self.last));
+            let shutdown = cluster::shutdown(self.desired, &lock_ignoring_poison(&self.last));
             for (action, nodes) in shutdown {
                 let verb = match action {
                     Shutdown::Disable => Verb::Disable,
@@ -88,7 +91,7 @@ impl ClusterWork<'_> {
         if let Some(Ok(source)) = DiskSource::parse(from) {
             return disk_source::open(self.hosts, self.desired, &source).await;
         }
-        let lineage = cluster::lineage(self.desired, &held(&self.last));
+        let lineage = cluster::lineage(self.desired, &lock_ignoring_poison(&self.last));
         let subject = restore::Subject { name: &self.desired.name, lineage };
         let backup = restore::find(&self.job.config.restore.or_default(), subject, from).await;
         backup.map_err(|error| HostError::refused(error.to_string(), error.hint()))
@@ -115,7 +118,7 @@ impl ClusterWork<'_> {
     }
 
     fn data_request(&self, key: &NodeKey, in_progress: &Restored) -> RestoreDataRequest {
-        let paths = held(&self.last).located(self.desired, key).paths(key);
+        let paths = lock_ignoring_poison(&self.last).located(self.desired, key).paths(key);
         let restoration = Restoration::new(self.desired, key, &in_progress.backup);
         RestoreDataRequest {
             owner: self.owner(),
@@ -154,7 +157,10 @@ impl ClusterWork<'_> {
                 owner: self.owner(),
                 unit: names::unit(&self.desired.name, key),
                 verb: verb.into(),
-                limits_shutdown: cluster::tolerates_short_shutdown(&held(&self.last), key),
+                limits_shutdown: cluster::tolerates_short_shutdown(
+                    &lock_ignoring_poison(&self.last),
+                    key,
+                ),
                 ..ControlUnitRequest::default()
             };
             control_unit(self.hosts, key, request).await
@@ -239,7 +245,7 @@ impl ClusterWork<'_> {
         in_progress: &Restored,
     ) -> Result<(), HostError> {
         let replaces = matches!(build, Build::BeforeShutdown | Build::AfterShutdown);
-        let located = held(&self.last).located(self.desired, key);
+        let located = lock_ignoring_poison(&self.last).located(self.desired, key);
         let mut request = self.data_request(key, in_progress);
         if replaces {
             // The member may have been a learner, and is a voter from now on.

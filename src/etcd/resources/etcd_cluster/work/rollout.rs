@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use futures::future::{join_all, try_join_all};
 use planner::etcd_cluster::{
     ClusterState, Convergence, Failure, Halt, Observed, Rollout, Run, Task, has_lost_quorum,
@@ -169,9 +169,9 @@ impl<'a, 'b> Apply<'a, 'b> {
         };
         let result = on_hosts::run(&work, limits).await;
         self.exists |= work.exists();
-        self.previous = Some(held(&work.run).clone());
+        self.previous = Some(lock_ignoring_poison(&work.run).clone());
         let archives = self.archives.entry(target.desired.version.clone()).or_default();
-        archives.append(&mut held(&work.archives));
+        archives.append(&mut lock_ignoring_poison(&work.archives));
         self.observed = work.last.into_inner().unwrap_or_default();
         self.converged.clone_from(&self.observed);
         result

@@ -9,7 +9,7 @@ use planner::{
 };
 use runtime::diagnostics::HostError;
 
-use super::{ClusterWork, held};
+use super::{ClusterWork, lock_ignoring_poison};
 use crate::{etcd_cluster::restored::are_lost_rules_announced, restore::Backup};
 
 impl ClusterWork<'_> {
@@ -21,7 +21,8 @@ impl ClusterWork<'_> {
         nodes: &[NodeKey],
         backup: &Backup,
     ) -> Result<String, HostError> {
-        let is_resumed = backup_in_progress(self.desired, &held(&self.last)).is_some();
+        let is_resumed =
+            backup_in_progress(self.desired, &lock_ignoring_poison(&self.last)).is_some();
         let reads = nodes.iter().filter(|_| is_resumed || self.desired.keeps_rules()).map(|key| {
             let request = ReadRulesRequest {
                 data_path: if is_resumed {

@@ -16,7 +16,7 @@ use tokio::{
     time::{Instant, sleep, timeout_at},
 };
 
-use super::{ClusterWork, held};
+use super::{ClusterWork, lock_ignoring_poison};
 use crate::etcd_cluster::observe;
 
 /// etcd's timeout of that request, with the default election timeout. A longer wait would cost more
@@ -37,7 +37,7 @@ impl ClusterWork<'_> {
     /// Members without data start together, and those with data one after another. A host that
     /// fails or stalls does not keep the remaining members from starting.
     pub(super) async fn start_all(&self, nodes: &[NodeKey]) -> Result<(), HostError> {
-        let has_data = |key: &NodeKey| held(&self.last).has_data(self.desired, key);
+        let has_data = |key: &NodeKey| lock_ignoring_poison(&self.last).has_data(self.desired, key);
         let results = if nodes.iter().any(has_data) {
             // The mutex is fair, so the members start in the order of `nodes`.
             let queue = Mutex::new(());

@@ -2,7 +2,7 @@
 
 use std::sync::Mutex;
 
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use planner::etcd_cluster::Step;
 use runtime::{diagnostics::sentence, executor::Ensure};
 use tf_plugin::provider::Progress;
@@ -21,7 +21,7 @@ pub(super) struct StepLog<'a> {
 impl StepLog<'_> {
     /// Reports the first attempt of a step.
     pub(super) fn start(&self, step: &Step) {
-        let mut running = held(&self.running);
+        let mut running = lock_ignoring_poison(&self.running);
         if !running.contains(step) {
             running.push(step.clone());
             if let Some(progress) = self.progress {
@@ -31,14 +31,14 @@ impl StepLog<'_> {
     }
 
     pub(super) fn expect(&self, left: &[Step]) {
-        let (done, total) = &mut *held(&self.restarts);
+        let (done, total) = &mut *lock_ignoring_poison(&self.restarts);
         *total =
             *done + left.iter().filter(|step| matches!(step, Step::RestartMember { .. })).count();
     }
 
     pub(super) fn complete(&self, step: &Step, ensure: Ensure, locked: &Locked<'_>) {
-        held(&self.running).retain(|other| other != step);
-        let (done, total) = &mut *held(&self.restarts);
+        lock_ignoring_poison(&self.running).retain(|other| other != step);
+        let (done, total) = &mut *lock_ignoring_poison(&self.restarts);
         match step.restarted(*done + 1, *total) {
             Some(sentence) => {
                 *done += 1;

@@ -17,7 +17,7 @@ use planner::{
 };
 use runtime::{diagnostics::HostError, executor::Ensure};
 
-use super::{ClusterWork, held};
+use super::{ClusterWork, lock_ignoring_poison};
 use crate::{
     etcd_cluster::takeover::{read_roots, try_credentials},
     remote::requests::ensured,
@@ -27,10 +27,10 @@ impl ClusterWork<'_> {
     /// Copies a member's certificates and records how it is run. The member keeps serving, and
     /// anything that would block its migration fails here.
     pub(super) async fn keep_certificates(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        let host = held(&self.last).host(key).cloned().unwrap_or_default();
+        let host = lock_ignoring_poison(&self.last).host(key).cloned().unwrap_or_default();
         let known = Origin::of_copies(&self.state(), key);
         let mut origin = known.map_or_else(|| Origin::find(self.desired, key, &host), Ok)?;
-        let noted = held(&self.last).origin(key).map(|noted| noted.client);
+        let noted = lock_ignoring_poison(&self.last).origin(key).map(|noted| noted.client);
         if origin.is_untouched && noted.as_ref() != Some(&origin.client) {
             origin.client = self.accepted_client(key, &origin, &host).await?;
         }
@@ -59,7 +59,7 @@ impl ClusterWork<'_> {
     /// The certificates that the members present to clients, before and after they converge. An
     /// unreachable host is left out, because a lost bundle must be restored without it.
     async fn server_fingerprints(&self) -> BTreeSet<Pin> {
-        let observed = held(&self.last).clone();
+        let observed = lock_ignoring_poison(&self.last).clone();
         let keys = self.desired.nodes.keys().filter(|key| observed.host(key).is_some());
         let queries = keys.map(|key| {
             let paths =
@@ -116,13 +116,14 @@ impl ClusterWork<'_> {
     /// Stops a member under the previous tool's unit and starts it under ours. If interrupted, it
     /// is repeated from the start.
     pub(super) async fn take_over(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        let is_untouched = held(&self.notes).origin(key).is_some_and(|origin| origin.is_untouched);
+        let is_untouched =
+            lock_ignoring_poison(&self.notes).origin(key).is_some_and(|origin| origin.is_untouched);
         if is_untouched {
             // The previous tool may have added a root since the adoption, which a refresh does not
             // detect.
             self.keep_certificates(key).await?;
         }
-        let origin = held(&self.notes).origin(key).cloned();
+        let origin = lock_ignoring_poison(&self.notes).origin(key).cloned();
         let Some(origin) = origin else {
             return Ok(Ensure::NotNeeded);
         };
@@ -173,7 +174,7 @@ impl ClusterWork<'_> {
             copies: copies.collect(),
             replaced: files.into_iter().map(|file| file.path).collect(),
             stops,
-            limits_shutdown: cluster::limits_shutdown(&held(&self.last), key),
+            limits_shutdown: cluster::limits_shutdown(&lock_ignoring_poison(&self.last), key),
         };
         let response = self.hosts.call(key, "TakeOver", rpc!(take_over, request)).await?;
         Ok(ensured(response.outcome()))

@@ -33,7 +33,7 @@ use std::{
 };
 
 use super::renewal::{Renewal, observe_during};
-use formats::mutex::held;
+use formats::mutex::lock_ignoring_poison;
 use futures::future::join_all;
 use host::{
     proto::{LockRequest, UnlockRequest},
@@ -151,7 +151,7 @@ impl<'a> Locked<'a> {
 
     /// Lets `status --watch` show a sentence.
     pub(crate) fn log(&self, sentence: String) {
-        held(&self.steps).push(sentence);
+        lock_ignoring_poison(&self.steps).push(sentence);
     }
 
     /// The same for a step, if it has changed something.
@@ -172,7 +172,7 @@ impl<'a> Locked<'a> {
             holder: self.hosts.context().operator.clone(),
             wait_ms,
             token: self.token.clone(),
-            steps: std::mem::take(&mut held(&self.steps)),
+            steps: std::mem::take(&mut lock_ignoring_poison(&self.steps)),
         };
         let taken = self.hosts.call(key, "Lock", rpc!(lock, request));
         Ok(taken.await?.was_held)

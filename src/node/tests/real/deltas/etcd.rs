@@ -7,7 +7,7 @@ use std::{
 };
 
 use etcd_client::{Client, GetOptions};
-use formats::backup::delta::{Entry, Kind, Timeline};
+use formats::backup::delta::{Entry, EntryKind, Timeline};
 use lab::{Home, peers::program::Program};
 use node::delta::{Backlog, CaptureError, Position, capture};
 use tempfile::TempDir;
@@ -141,7 +141,7 @@ impl Etcd {
     }
 }
 
-pub(super) fn entry(kind: Kind, at_s: i64, from: i64, to: i64) -> Entry {
+pub(super) fn entry(kind: EntryKind, at_s: i64, from: i64, to: i64) -> Entry {
     let timeline = Timeline { membership: "a".to_owned(), epoch: 0 };
     Entry { at_s, kind, timeline, from, to }
 }

@@ -10,7 +10,7 @@ use etcd_client::{
 };
 use formats::backup::{
     BackupName, Listed, REVISION_BUMP,
-    delta::{Chains, Entry, Kind, RecoveryTarget, select, starts},
+    delta::{Chains, Entry, EntryKind, RecoveryTarget, select, starts},
     revision_flags,
 };
 use node::delta::{CaptureError, Gap};
@@ -163,7 +163,7 @@ impl History {
         }
     }
 
-    fn next(&self, kind: Kind, from: i64, to: i64) -> Entry {
+    fn next(&self, kind: EntryKind, from: i64, to: i64) -> Entry {
         entry(kind, i64::try_from(self.saved.len()).expect("a small number"), from, to)
     }
 
@@ -179,7 +179,7 @@ impl History {
         let snapshot = self.etcd.snapshot().await;
         self.write().await;
         let to = self.etcd.revision().await;
-        self.saved.insert(self.next(Kind::Base, from, to), snapshot);
+        self.saved.insert(self.next(EntryKind::Base, from, to), snapshot);
     }
 
     async fn save(&mut self) {
@@ -190,7 +190,7 @@ impl History {
             for from in self.starts() {
                 // As if another host had not seen the last delta.
                 let from = (from - self.number(3)).max(self.compacted.min(from));
-                let delta = self.next(Kind::Delta, from, to);
+                let delta = self.next(EntryKind::Delta, from, to);
                 match self.etcd.delta(&delta).await {
                     Ok(content) => {
                         self.saved.insert(delta, content);

@@ -7,7 +7,7 @@ use etcd::{Etcd, entry, releases, replayed};
 use etcd_client::{
     CompactionOptions, DeleteOptions, LeaseGrantOptions, LeaseStatus, PutOptions, Txn, TxnOp,
 };
-use formats::backup::delta::Kind;
+use formats::backup::delta::EntryKind;
 use node::delta::{Backlog, CaptureError, Gap};
 use store::database::ReplayError;
 
@@ -38,8 +38,8 @@ async fn a_revision_with_very_many_keys_stays_whole() {
     }
     let (full, pairs) = (etcd.revision().await, etcd.pairs().await);
     etcd.client.lease_revoke(lease).await.expect("a revocation");
-    let first = etcd.delta(&entry(Kind::Delta, 0, 1, full)).await.expect("a delta");
-    let second = etcd.delta(&entry(Kind::Delta, 0, full, full + 1)).await.expect("a delta");
+    let first = etcd.delta(&entry(EntryKind::Delta, 0, 1, full)).await.expect("a delta");
+    let second = etcd.delta(&entry(EntryKind::Delta, 0, full, full + 1)).await.expect("a delta");
     let deltas = [first, second].concat();
     for (target, expected) in [(full, pairs), (full + 1, Vec::new())] {
         let result = replayed(&snapshot, &deltas, target).expect("a replay");
@@ -74,7 +74,7 @@ async fn of_the_leases_since_the_snapshot_only_those_with_keys_remain() {
     }
     let target = etcd.revision().await;
     etcd.client.lease_revoke(6).await.expect("a revocation");
-    let delta = etcd.delta(&entry(Kind::Delta, 0, 2, target + 1)).await.expect("a delta");
+    let delta = etcd.delta(&entry(EntryKind::Delta, 0, 2, target + 1)).await.expect("a delta");
     let result = replayed(&snapshot.expect("a snapshot"), &delta, target).expect("a replay");
     let mut restored = Etcd::start(&etcd.binaries, Some((&result, &[]))).await;
     let listed = restored.client.leases().await.expect("the leases");
@@ -114,7 +114,7 @@ async fn refuses_gaps_truncation_and_other_histories() {
         etcd.client.put("key", "ours", None).await.expect("a put");
         other.client.put("key", "theirs", None).await.expect("a put");
     }
-    let span = entry(Kind::Delta, 0, 3, 5);
+    let span = entry(EntryKind::Delta, 0, 3, 5);
     let ours = etcd.delta(&span).await.expect("a delta");
     let theirs = other.delta(&span).await.expect("a delta");
     let at = |revision: usize, deltas: &[u8], target| {

@@ -21,7 +21,7 @@ fn view(before: &Desired, desired: Desired, fault: impl Fn(&mut Observed)) -> Vi
     View {
         before: Some(before.clone()),
         known: facts.clone(),
-        ..View::of(desired.succeeding(before), facts)
+        ..View::of(desired.with_previous(before), facts)
     }
 }
 
@@ -295,7 +295,7 @@ fn a_resumed_move_of_several_nodes_is_checked_at_its_next_join() {
     // Node 1 has arrived, and the state was not stored.
     let (halfway, configured) = (moving(&[("1", "6")]), moving(&[("1", "6"), ("2", "7")]));
     let mut resumed = view(&halfway, configured.clone(), |observed| lose(observed, "5"));
-    (resumed.desired, resumed.before) = (configured.succeeding(&before), Some(before.clone()));
+    (resumed.desired, resumed.before) = (configured.with_previous(&before), Some(before.clone()));
     *host_mut(&mut resumed.observed, "2") = crate::fixture::bare();
     host_mut(&mut resumed.observed, "2").machine_id = "new".to_owned();
     resumed.joining = ["1", "2"].map(key).into();

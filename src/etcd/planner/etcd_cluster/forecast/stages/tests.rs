@@ -25,7 +25,7 @@ fn forecast(before: &Desired, after: Desired, facts: Observed) -> StageWalks {
     StageWalks::of(&View {
         before: Some(before.clone()),
         known: facts.clone(),
-        ..View::of(after.succeeding(before), facts)
+        ..View::of(after.with_previous(before), facts)
     })
 }
 
@@ -106,7 +106,7 @@ fn the_expected_facts_plan_like_those_that_an_apply_leaves() {
 fn a_resumed_rotation_announces_the_restarts_of_members_that_the_refresh_cannot_query() {
     let before = desired(3);
     let after = before.with(|next| next.issuer.name = Name::parse("next").expect("a name"));
-    let rotation = after.clone().succeeding(&before);
+    let rotation = after.clone().with_previous(&before);
     let stages = crate::etcd_cluster::phases::transitions::rotate_ca::configurations(
         &ClusterState::new(&rotation, &observed(&before)),
     );

@@ -116,7 +116,7 @@ mod tests {
             crash_loop(&mut facts, name);
         }
         without_quorum(&mut facts);
-        let desired = desired.succeeding(&before);
+        let desired = desired.with_previous(&before);
         expect![[r"
             issue the peer certificate of node 2
             issue the server certificate of node 2

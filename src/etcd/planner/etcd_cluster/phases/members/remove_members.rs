@@ -494,7 +494,7 @@ mod tests {
     fn restarts_are_announced_for_the_cluster_that_is_left() {
         let mut configured = desired(3);
         configured.options.set("snapshot-count", "20000");
-        let (configured, facts) = (configured.succeeding(&desired(5)), observed(&desired(5)));
+        let (configured, facts) = (configured.with_previous(&desired(5)), observed(&desired(5)));
         assert_eq!(plan(&configured, &facts).blocked, []);
         let steps = steps(&configured, &facts);
         let restarts = steps.iter().filter(|step| step.starts_with("restart"));

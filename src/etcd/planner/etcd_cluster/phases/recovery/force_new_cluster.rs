@@ -242,7 +242,7 @@ mod tests {
         for node in ["4", "5", "6"] {
             facts.hosts.insert(key(node), Fact::Known(HostFacts::default()));
         }
-        let returning = why_not(&configured.succeeding(&desired(3)), &facts);
+        let returning = why_not(&configured.with_previous(&desired(3)), &facts);
         assert!(
             returning.starts_with("node 2 (10.0.1.12), node 3 (10.0.1.13) may come back"),
             "{returning}"
@@ -258,6 +258,6 @@ mod tests {
         }
         let configured =
             requested("member:1", &["2", "3", "5"]).with(|next| next.nodes = desired(5).spec.nodes);
-        assert_eq!(plan(&configured.succeeding(&desired(3)), &facts).blocked, []);
+        assert_eq!(plan(&configured.with_previous(&desired(3)), &facts).blocked, []);
     }
 }

@@ -303,7 +303,7 @@ mod tests {
         restore.from = "member:3".to_owned();
         let facts = observed(&desired);
         assert!(!plan(&desired, &facts).blocked.is_empty());
-        let desired = desired.clone().succeeding(&desired);
+        let desired = desired.clone().with_previous(&desired);
         assert_eq!(plan(&desired, &facts), Plan::default());
     }
 
@@ -312,7 +312,7 @@ mod tests {
         let mut facts = observed(&desired(3));
         mark(&mut facts, "1", "now", false);
         let of_state = configuration(Some("before"));
-        for other in [desired(3), configuration(None), of_state.clone().succeeding(&of_state)] {
+        for other in [desired(3), configuration(None), of_state.clone().with_previous(&of_state)] {
             let plan = plan(&other, &facts);
             assert_eq!(plan.steps, []);
             assert!(
@@ -409,7 +409,7 @@ mod tests {
             let before = desired.with(|next| next.restore = None);
             let view = View {
                 before: Some(before.clone()),
-                ..View::of(desired.succeeding(&before), observed(&before))
+                ..View::of(desired.with_previous(&before), observed(&before))
             };
             let mut diagnostics = Desired::check(Stage::PlanChange, &view).0.into_iter();
             diagnostics.any(|diagnostic| {
@@ -487,7 +487,7 @@ mod tests {
         for node in ["1", "2"] {
             mark(&mut facts, node, "later", true);
         }
-        assert_eq!(plan(&later.clone().succeeding(&later), &facts), Plan::default());
+        assert_eq!(plan(&later.clone().with_previous(&later), &facts), Plan::default());
     }
 
     #[test]

@@ -43,7 +43,7 @@ mod tests {
     fn triggered() -> Desired {
         let configured =
             desired(3).with(|next| next.restart_trigger = Some("2026-12-26".to_owned()));
-        configured.succeeding(&desired(3))
+        configured.with_previous(&desired(3))
     }
 
     #[test]
@@ -66,8 +66,8 @@ mod tests {
     #[test]
     fn an_unchanged_or_removed_trigger_restarts_nothing() {
         let facts = observed(&desired(3));
-        assert_eq!(planned(&triggered().succeeding(&triggered()), &facts), "");
-        assert_eq!(planned(&desired(3).succeeding(&triggered()), &facts), "");
+        assert_eq!(planned(&triggered().with_previous(&triggered()), &facts), "");
+        assert_eq!(planned(&desired(3).with_previous(&triggered()), &facts), "");
     }
 
     #[test]

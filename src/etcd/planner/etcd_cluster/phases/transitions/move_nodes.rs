@@ -72,7 +72,7 @@ pub(crate) fn views(view: &View<Desired>) -> Vec<View<Desired>> {
         let mut observed = view.known.clone();
         observed.hosts.extend(keys.iter().filter_map(fact));
         View {
-            desired: moved(before, &view.desired, &keys).succeeding(before),
+            desired: moved(before, &view.desired, &keys).with_previous(before),
             observed,
             ..view.clone()
         }

@@ -74,7 +74,7 @@ mod tests {
         let before = desired(1);
         let mut configured = before.clone();
         configured.renew_trigger = Some("a key was seen".to_owned());
-        let configured = configured.succeeding(&before);
+        let configured = configured.with_previous(&before);
         let mut facts = observed(&before);
         let leaves = |facts: &mut Observed, end: &str| {
             let certificates = host_mut(facts, "1").certificates.values_mut();
@@ -97,7 +97,7 @@ mod tests {
         leaves(&mut facts, " reissued");
         assert_eq!(planned(&renewed, &facts), "");
         // A trigger that is in the state has been applied.
-        let same = configured.clone().succeeding(&configured);
+        let same = configured.clone().with_previous(&configured);
         assert_eq!(renewing(&ClusterState::new(&same, &facts)).change.replaced.len(), 0);
     }
 }

@@ -73,7 +73,7 @@ mod tests {
             let mut diagnostics = Diagnostics::default();
             warn(
                 &before,
-                &ClusterState::new(&desired(count).succeeding(&before), known),
+                &ClusterState::new(&desired(count).with_previous(&before), known),
                 &mut diagnostics,
             );
             diagnostics.0.into_iter().map(|diagnostic| diagnostic.detail()).collect::<String>()

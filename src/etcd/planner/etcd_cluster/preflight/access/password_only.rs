@@ -13,7 +13,7 @@ use crate::{
     },
     name::NodeKey,
     observation::facts::Authentication,
-    symptom::{Kind, Symptom},
+    problem::{Problem, ProblemKind},
 };
 
 /// Refuses a creation or a change that could open the client port of a cluster without
@@ -118,7 +118,7 @@ pub fn check_snapshot(desired: &Desired, has_authentication: bool) -> Option<Dia
 }
 
 /// These are not errors, which would block the apply that repairs the cluster.
-pub(crate) fn symptoms(state: &ClusterState<'_>) -> Vec<Symptom> {
+pub(crate) fn problems(state: &ClusterState<'_>) -> Vec<Problem> {
     let (desired, mut found) = (state.desired, Vec::new());
     let name = &desired.name;
     if is_open(state) {
@@ -135,8 +135,8 @@ pub(crate) fn symptoms(state: &ClusterState<'_>) -> Vec<Symptom> {
              none, remove {ATTRIBUTE} and apply. Afterwards, change every password_version, and \
              check the data and the member list."
         );
-        let symptom = Symptom::new(Kind::Unprotected, text).at(ATTRIBUTE);
-        found.push(symptom.summary(summary).detail(detail).hint(hint));
+        let problem = Problem::new(ProblemKind::Unprotected, text).at(ATTRIBUTE);
+        found.push(problem.summary(summary).detail(detail).hint(hint));
     }
     for key in state.nodes().filter(|_| desired.is_password_only) {
         if let Some(why) = state.response(key).and_then(|etcd| etcd.permission.error()) {
@@ -149,7 +149,10 @@ pub(crate) fn symptoms(state: &ClusterState<'_>) -> Vec<Symptom> {
                 names::unit(name, key)
             );
             found.push(
-                Symptom::new(Kind::AccessDenied, text).at(ATTRIBUTE).detail(detail).hint(hint),
+                Problem::new(ProblemKind::AccessDenied, text)
+                    .at(ATTRIBUTE)
+                    .detail(detail)
+                    .hint(hint),
             );
         }
     }

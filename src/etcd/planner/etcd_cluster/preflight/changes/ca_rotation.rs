@@ -26,7 +26,7 @@ pub(crate) fn is_ahead(state: &ClusterState<'_>) -> bool {
     let paths: Vec<String> = state.nodes().filter_map(path).collect();
     let is_own = |path: &&String| **path == desired.issuer.root_path();
     let own = paths.iter().filter(is_own).count();
-    let is_other = |path: &String| !is_own(&path) && !path.ends_with(BOTH);
+    let differs_from = |path: &String| !is_own(&path) && !path.ends_with(BOTH);
     let is_empty = |key: &&NodeKey| {
         state.host(key).is_some_and(|host| host.owner.is_none())
             && state.configuration(key).is_none()
@@ -38,7 +38,7 @@ pub(crate) fn is_ahead(state: &ClusterState<'_>) -> bool {
     desired.change.former_issuer.is_none()
         && !is_behind
         && own < Quorum::of(desired.nodes.len()).size()
-        && paths.iter().any(is_other)
+        && paths.iter().any(differs_from)
 }
 
 /// Refuses to issue certificates from the new CA while a member may not have loaded

@@ -13,7 +13,7 @@ use crate::{
         },
         spec::config::Config,
     },
-    lifecycle::meaning::Meaning,
+    lifecycle::machine_change::MachineChange,
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
 };
@@ -74,7 +74,7 @@ pub(crate) fn check(before: &Desired, desired: &Desired, diagnostics: &mut Diagn
             );
     }
     let only_moved = moved(before, desired, &moves);
-    if moves.len() > 1 && only_moved.is_other(desired) && !forces_new_cluster(before, desired) {
+    if moves.len() > 1 && only_moved.differs_from(desired) && !forces_new_cluster(before, desired) {
         diagnostics
             .error(
                 NODES,
@@ -88,8 +88,9 @@ pub(crate) fn check(before: &Desired, desired: &Desired, diagnostics: &mut Diagn
             .hint("Apply the moves and the other changes separately.");
     }
     for (key, node) in &joining.nodes {
-        let on_its_host =
-            |former: &&Former| Meaning::of_nodes(&before.nodes[&former.key], node).stays;
+        let on_its_host = |former: &&Former| {
+            MachineChange::between_nodes(&before.nodes[&former.key], node).keeps_host
+        };
         if let Some(former) = former.iter().find(on_its_host) {
             diagnostics
                 .error(

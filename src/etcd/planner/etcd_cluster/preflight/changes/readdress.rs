@@ -147,7 +147,7 @@ fn connectivity_problem(state: &ClusterState<'_>) -> Option<(String, String)> {
 
 /// Only warns at plan time, because the same apply may still open the firewall.
 pub(crate) fn warn(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
-    let Some(places) = &view.answers.places else { return };
+    let Some(places) = &view.answers.port_probes else { return };
     if let Some((why, hint)) = connectivity_problem(&ClusterState::new(&view.desired, places)) {
         diagnostics.warning(Config::PEER_PORT, "Members will not reach each other", why).hint(hint);
     }

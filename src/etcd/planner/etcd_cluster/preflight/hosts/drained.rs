@@ -5,14 +5,14 @@ use model::{Diagnostics, Severity};
 use crate::{
     etcd_cluster::{names, preflight::View, state::cluster::ClusterState},
     lifecycle::{on_hosts::OnHosts as _, timer_helper::is_only_step},
-    symptom::{Action, Kind, Symptom},
+    problem::{Action, Problem, ProblemKind},
 };
 
 /// A refresh only warns about them, because the drain may end before the apply.
-pub(crate) fn symptoms(state: &ClusterState<'_>) -> Vec<Symptom> {
-    let symptom = |key| {
+pub(crate) fn problems(state: &ClusterState<'_>) -> Vec<Problem> {
+    let problem = |key| {
         let host = &state.desired.nodes[key].host;
-        Symptom::new(Kind::Drained, format!("{host} is drained"))
+        Problem::new(ProblemKind::Drained, format!("{host} is drained"))
             .detail(
                 "Until the drain has ended, an apply that changes the cluster fails before its \
                  first step, even one that removes this host.",
@@ -23,13 +23,13 @@ pub(crate) fn symptoms(state: &ClusterState<'_>) -> Vec<Symptom> {
             ))
             .action(Action::Resume(host.clone()))
     };
-    state.nodes().filter(|key| state.is_drained(key)).map(symptom).collect()
+    state.nodes().filter(|key| state.is_drained(key)).map(problem).collect()
 }
 
 /// An update of the timers' helper takes no lock and restarts nothing, so it may proceed.
 pub(crate) fn refuse(view: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     if !is_only_step(view) {
-        let mut drains = state.desired.warnings(symptoms(state));
+        let mut drains = state.desired.warnings(problems(state));
         drains.set_severity(Severity::Error);
         diagnostics.extend(drains);
     }

@@ -4,11 +4,11 @@
 use crate::{
     config::{address, node::NodeConfig},
     etcd_cluster::state::cluster::ClusterState,
-    symptom::{Kind, Symptom},
+    problem::{Problem, ProblemKind},
 };
 
 /// The members that clients on the same host cannot reach by their advertised name.
-pub(crate) fn symptoms(state: &ClusterState<'_>) -> Vec<Symptom> {
+pub(crate) fn problems(state: &ClusterState<'_>) -> Vec<Problem> {
     let mut found = Vec::new();
     for (key, node) in &state.desired.nodes {
         let name = &node.advertise;
@@ -19,7 +19,7 @@ pub(crate) fn symptoms(state: &ClusterState<'_>) -> Vec<Symptom> {
             continue;
         };
         let text = format!("{name} resolves to {mapped} on {}", node.host);
-        let symptom = Symptom::new(Kind::NameResolution, &text)
+        let problem = Problem::new(ProblemKind::NameResolution, &text)
             .summary(text)
             .at(NodeConfig::path(key.as_str(), NodeConfig::ADVERTISE))
             .detail(format!(
@@ -28,7 +28,7 @@ pub(crate) fn symptoms(state: &ClusterState<'_>) -> Vec<Symptom> {
                 state.desired.client_url(node)
             ))
             .hint(format!("In /etc/hosts on {}, map {name} to {}.", node.host, node.address));
-        found.push(symptom);
+        found.push(problem);
     }
     found
 }

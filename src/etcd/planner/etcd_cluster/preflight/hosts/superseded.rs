@@ -193,7 +193,7 @@ mod tests {
 
     /// The errors of a change to the original hosts, which have `found`.
     fn errors(before: &Desired, found: Observed) -> String {
-        let configured = desired(3).succeeding(before);
+        let configured = desired(3).with_previous(before);
         let view = View {
             before: Some(before.clone()),
             known: observed(before),

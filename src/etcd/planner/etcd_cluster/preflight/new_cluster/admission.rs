@@ -83,9 +83,9 @@ pub(crate) fn admit(state: &ClusterState<'_>, id: Option<&str>, diagnostics: &mu
         }
         check_root(desired, key, node, host, diagnostics);
     }
-    diagnostics.extend(state.desired.warnings(loopback::symptoms(state)));
+    diagnostics.extend(state.desired.warnings(loopback::problems(state)));
     reachability::warn(state, diagnostics);
-    diagnostics.extend(state.desired.warnings(resolution::symptom(state)));
+    diagnostics.extend(state.desired.warnings(resolution::problem(state)));
     check_user(state, diagnostics);
     check_exists(state, id, diagnostics);
 }

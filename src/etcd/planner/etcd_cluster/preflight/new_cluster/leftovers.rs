@@ -79,14 +79,14 @@ impl Leftover {
     }
 }
 
-/// Warns about leftovers that will be removed, or refuses if they may hold data. `answers.left` has
+/// Warns about leftovers that will be removed, or refuses if they may hold data. `answers.leftover_members` has
 /// the results of probing each host at [`Leftover::reach`].
 pub(crate) fn check_leftovers(
     view: &View,
     state: &ClusterState<'_>,
     diagnostics: &mut Diagnostics,
 ) {
-    let (desired, probes) = (state.desired, &view.answers.left);
+    let (desired, probes) = (state.desired, &view.answers.leftover_members);
     let left = &leftovers(state);
     let Some(first) = left.first() else { return };
     let name = &desired.name;

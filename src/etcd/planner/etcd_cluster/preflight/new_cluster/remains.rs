@@ -15,8 +15,8 @@ pub(crate) fn is_leftover_member(state: &ClusterState<'_>, key: &NodeKey) -> boo
         let mut nodes = state.desired.nodes.iter();
         let node = nodes.find(|(_, node)| node.address.to_string() == *address);
         let host = node.and_then(|(key, _)| state.host(key));
-        let is_other = |id: &String| *id != manifest.id;
-        host.is_some_and(|host| host.owner.as_ref().is_none_or(|owner| is_other(&owner.id)))
+        let differs_from = |id: &String| *id != manifest.id;
+        host.is_some_and(|host| host.owner.as_ref().is_none_or(|owner| differs_from(&owner.id)))
     };
     let nodes = &manifest.nodes;
     let without = nodes.iter().filter(|(_, _, address, _)| is_without(address));

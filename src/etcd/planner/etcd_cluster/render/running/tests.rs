@@ -71,13 +71,13 @@ fn repairs_before_the_restart_keep_the_previous_user() {
     "#]]
     .assert_eq(&planned(&configuration, &observed));
     let user = |node: &str| {
-        as_it_runs(&ClusterState::new(&configuration, &observed), &key(node)).user.clone()
+        running_config(&ClusterState::new(&configuration, &observed), &key(node)).user.clone()
     };
     assert_eq!((user("1"), user("2")), ("etcd".to_owned(), "etcd".to_owned()));
     // A member whose data has already changed owner does not keep its previous user.
     data_mut(&mut observed, "1").user = "etcd-k8s".to_owned();
     assert_eq!(
-        as_it_runs(&ClusterState::new(&configuration, &observed), &key("1")).user,
+        running_config(&ClusterState::new(&configuration, &observed), &key("1")).user,
         "etcd-k8s"
     );
 }

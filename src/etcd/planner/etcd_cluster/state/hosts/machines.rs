@@ -176,8 +176,9 @@ fn moved(
 
 fn other_machine(key: &NodeKey, host: &HostFacts, before: &Observed) -> Option<Misplaced> {
     let known = before.machine(key)?;
-    let is_other = !host.machine_id.is_empty() && known != host.machine_id;
-    is_other.then(|| Misplaced::OtherId { id: host.machine_id.clone(), known: known.to_owned() })
+    let differs_from = !host.machine_id.is_empty() && known != host.machine_id;
+    differs_from
+        .then(|| Misplaced::OtherId { id: host.machine_id.clone(), known: known.to_owned() })
 }
 
 /// Describes a host that lacks its node's address.

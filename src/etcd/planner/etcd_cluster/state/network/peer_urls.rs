@@ -20,13 +20,13 @@ pub(crate) fn is_renamed(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     }
     let desired = state.desired;
     let node = &desired.nodes[key];
-    let is_other = |option, configured: &str| {
+    let differs_from = |option, configured: &str| {
         let is = state.written(key, option);
         is.is_some_and(|is| host(is) != host(configured))
     };
     let own = desired.peer_url_at(&node.address.to_string());
-    is_other("listen-peer-urls", &own)
-        || is_other("initial-advertise-peer-urls", &desired.peer_url(node))
+    differs_from("listen-peer-urls", &own)
+        || differs_from("initial-advertise-peer-urls", &desired.peer_url(node))
 }
 
 /// Whether the machine of a node no longer has the address at which its member listened before this
@@ -38,7 +38,7 @@ pub(crate) fn has_lost_address(state: &ClusterState<'_>, key: &NodeKey) -> bool 
 
 /// Whether a member must start at its previous address: its peers expect it there, and the member
 /// list cannot change without quorum.
-pub(crate) fn is_expected_back(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+pub(crate) fn must_start_at_old_address(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     let desired = state.desired;
     let url = desired.peer_url(&desired.nodes[key]);
     let was = state.written(key, "initial-advertise-peer-urls");

@@ -228,7 +228,7 @@ mod tests {
         let before = desired(3);
         let mut desired = before.clone();
         desired.peer_port = 2480;
-        let desired = desired.succeeding(&before);
+        let desired = desired.with_previous(&before);
         let mut facts = observed(&before);
         let port = "10.0.1.12:2480".to_owned();
         host_mut(&mut facts, "1").dials.insert(port.clone(), Dial::Refused);

@@ -11,7 +11,7 @@ use crate::{
     config::node::NODES,
     etcd_cluster::{change::Desired, state::cluster::ClusterState},
     name::NodeKey,
-    symptom::{Kind, Symptom},
+    problem::{Problem, ProblemKind},
 };
 
 const HINT: &str = "add the name to DNS, or to /etc/hosts on those hosts";
@@ -68,15 +68,15 @@ pub(crate) fn obstacle(state: &ClusterState<'_>) -> Option<String> {
 }
 
 /// This is not drift, because no apply can repair it.
-pub(crate) fn symptom(state: &ClusterState<'_>) -> Option<Symptom> {
+pub(crate) fn problem(state: &ClusterState<'_>) -> Option<Problem> {
     let (name, obstacle) = (&state.desired.name, obstacle(state)?);
-    let symptom = Symptom::new(Kind::NameResolution, &obstacle)
+    let problem = Problem::new(ProblemKind::NameResolution, &obstacle)
         .summary(format!("Cluster {name}: members cannot resolve each other's names"))
         .detail(format!(
             "{obstacle}. Until then members cannot open new connections to that peer, and no \
              member can join."
         ));
-    Some(symptom.at(NODES).without_remedy())
+    Some(problem.at(NODES).without_remedy())
 }
 
 #[cfg(test)]

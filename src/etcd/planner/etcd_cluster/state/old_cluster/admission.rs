@@ -216,14 +216,14 @@ fn unsuitable(desired: &Desired, endpoint: &str, etcd: &EtcdFact) -> Option<Stri
 fn other_cluster(state: &ClusterState<'_>, responses: &[(&str, &EtcdFact)]) -> Option<String> {
     let desired = state.desired;
     let (first, cluster) = responses.first()?;
-    let is_other = |etcd: &EtcdFact| etcd.cluster_id != cluster.cluster_id;
-    if let Some((other, _)) = responses.iter().find(|(_, etcd)| is_other(etcd)) {
+    let differs_from = |etcd: &EtcdFact| etcd.cluster_id != cluster.cluster_id;
+    if let Some((other, _)) = responses.iter().find(|(_, etcd)| differs_from(etcd)) {
         return Some(format!(
             "{first} and {other} belong to different clusters. Correct join_endpoints"
         ));
     }
     let keys = || state.nodes();
-    if let Some(key) = keys().find(|key| state.member(key).is_some_and(is_other)) {
+    if let Some(key) = keys().find(|key| state.member(key).is_some_and(differs_from)) {
         return Some(format!(
             "{first} and {} belong to different clusters. Correct join_endpoints",
             desired.label(key)

@@ -43,7 +43,7 @@ pub(crate) fn has_joined(state: &ClusterState<'_>) -> bool {
 /// Whether the default `data_dir` on a host is left as it is, because an old member may use it and
 /// no new one does. Some releases of 3.4 do not start unless their data directory has the mode
 /// 0700.
-pub(crate) fn spares_home(desired: &Desired, host: &HostFacts) -> bool {
+pub(crate) fn old_member_uses_default_data_dir(desired: &Desired, host: &HostFacts) -> bool {
     let is_foreign = host.files.get(names::HOME).is_some_and(|home| !home.is_created);
     desired.migration.joins() && is_foreign && attribute_in_home(desired).is_none()
 }

@@ -248,7 +248,7 @@ fn unreachable_hosts_alone_are_no_split_brain() {
 fn replacing_another_node_does_not_hide_a_forced_member() {
     let mut replaced = desired(4);
     replaced.nodes.retain(|node, _| *node != key("3"));
-    let replaced = replaced.succeeding(&desired(3));
+    let replaced = replaced.with_previous(&desired(3));
     assert_eq!(replaced.change.former.len(), 1);
     let mut facts = forced();
     lose(&mut facts, "3");

@@ -30,7 +30,7 @@ fn adopted_members_keep_running_until_converge_is_set() {
     let stored = Observed::load(&observed.store()).expect("read").expect("facts");
     assert!(desired.is_same(&observed, &stored), "a refresh sees nothing new");
     let restarts = |next: &Desired, observed: &Observed| {
-        planned(&next.clone().succeeding(&desired), observed).matches("with one restart").count()
+        planned(&next.clone().with_previous(&desired), observed).matches("with one restart").count()
     };
     assert_eq!(restarts(&requested(3), &stored), 3);
     let mut next = desired.clone();

@@ -103,7 +103,7 @@ fn lost_copy_without_its_original_fails_the_plan_while_take_over_is_set() {
         let view = View {
             before: Some(kept.clone()),
             known: facts.clone(),
-            ..View::of(configured.succeeding(&kept), facts.clone())
+            ..View::of(configured.with_previous(&kept), facts.clone())
         };
         let diagnostics = Update::assess_view(view).diagnostics.0;
         diagnostics.iter().any(|diagnostic| {

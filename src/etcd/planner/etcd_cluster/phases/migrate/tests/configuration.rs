@@ -55,7 +55,7 @@ fn the_stages_cannot_be_skipped_or_reversed() {
     ];
     let mut found = Diagnostics::default();
     for (before, desired) in changes {
-        check_change(&before, &desired.succeeding(&before), &mut found);
+        check_change(&before, &desired.with_previous(&before), &mut found);
     }
     let mut observed = Observed::default();
     let mut host = bare(&finished, &key("1"));

@@ -52,7 +52,7 @@ fn joining() -> Desired {
 
 fn cutover() -> Desired {
     let confirmed = Config { clients_moved: true.into(), ..config("https") };
-    read(&confirmed).succeeding(&joining())
+    read(&confirmed).with_previous(&joining())
 }
 
 fn withdrawal() -> Desired {

@@ -63,7 +63,7 @@ fn an_interrupted_destroy_finishes_without_the_last_host() {
 #[test]
 fn a_member_that_appears_after_the_migration_is_left_alone() {
     let finished = cutover().with(|next| next.change.is_cutover = false);
-    assert_eq!(planned(&finished.clone().succeeding(&finished), &joined()), "");
+    assert_eq!(planned(&finished.clone().with_previous(&finished), &joined()), "");
 }
 
 #[test]

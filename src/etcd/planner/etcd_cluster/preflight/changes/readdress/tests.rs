@@ -29,7 +29,7 @@ fn changed(change: impl Fn(&mut Desired)) -> (Desired, Observed) {
     let before = desired(3);
     let mut configured = before.clone();
     change(&mut configured);
-    (configured.succeeding(&before), observed(&before))
+    (configured.with_previous(&before), observed(&before))
 }
 
 fn other_ports(desired: &mut Desired) {
@@ -130,7 +130,7 @@ fn certificates_get_new_names_right_before_their_member_is_restarted() {
 fn certificates_drop_old_names_after_the_restart() {
     let mut before = desired(3);
     renamed(&mut before);
-    let (configured, mut facts) = (desired(3).succeeding(&before), observed(&before));
+    let (configured, mut facts) = (desired(3).with_previous(&before), observed(&before));
     // The member was restarted with certificates for both names.
     arrive(&configured, &mut facts, "1");
     let certificates = &host_mut(&mut facts, "1").certificates;
@@ -333,7 +333,7 @@ fn member_with_a_new_port_is_not_mistaken_for_its_replacement() {
     let mut configured = before.clone();
     configured.nodes.insert(key("2"), desired(4).nodes[&key("4")].clone());
     *host_mut(&mut observed, "2") = bare(&configured, &key("2"));
-    assert_eq!(role_of(&configured.succeeding(&before), &observed, "2"), "absent");
+    assert_eq!(role_of(&configured.with_previous(&before), &observed, "2"), "absent");
 }
 
 #[test]

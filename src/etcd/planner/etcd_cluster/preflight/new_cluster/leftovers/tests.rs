@@ -62,7 +62,7 @@ fn reported_with(
         (left.key.clone(), Fact::Known(host))
     });
     let mut view = View::of(desired.clone(), observed.clone());
-    view.answers.left = probes.collect();
+    view.answers.leftover_members = probes.collect();
     let mut diagnostics = Diagnostics::default();
     check_leftovers(&view, &ClusterState::new(desired, observed), &mut diagnostics);
     let line = |diagnostic: model::Diagnostic| {

@@ -1,4 +1,4 @@
-//! The problems of a backup schedule (see [`crate::symptom`]).
+//! The problems of a backup schedule (see [`crate::problem`]).
 
 use super::{
     calendar::Calendar,
@@ -14,11 +14,11 @@ use crate::{
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
     observation::observed::Observed,
-    symptom::{Action, Kind, Symptom},
+    problem::{Action, Problem, ProblemKind},
 };
 
 /// These are not drift, because no apply can free disk space or grant a permission.
-pub(super) fn find(desired: &Desired, observed: &Observed) -> Vec<Symptom> {
+pub(super) fn find(desired: &Desired, observed: &Observed) -> Vec<Problem> {
     let mut found = Vec::from_iter(ineffective_retention(desired));
     for key in desired.nodes.keys() {
         let Some(host) = observed.host(key) else {
@@ -31,7 +31,9 @@ pub(super) fn find(desired: &Desired, observed: &Observed) -> Vec<Symptom> {
         if !text.is_empty() {
             let sentence = format!("{node}: {}", text.trim_end_matches(['.', ' ']));
             let summary = format!("Backup schedule {} needs attention on {node}", desired.name);
-            found.push(Symptom::new(Kind::BackupWarning, sentence).summary(summary).detail(text));
+            found.push(
+                Problem::new(ProblemKind::BackupWarning, sentence).summary(summary).detail(text),
+            );
         }
         if desired.is_enabled {
             found.extend(host.lacks_latest_backup.then(|| missing_backup(&node, &record.object)));
@@ -42,45 +44,45 @@ pub(super) fn find(desired: &Desired, observed: &Observed) -> Vec<Symptom> {
 }
 
 /// Other schedules run on the hosts of a cluster or CA, which reports them.
-fn unreachable_host(desired: &Desired, key: &NodeKey) -> Option<Symptom> {
+fn unreachable_host(desired: &Desired, key: &NodeKey) -> Option<Problem> {
     (desired.is_enabled && desired.cluster.talos.is_some()).then(|| {
         let text = format!("the backup host of {} is unreachable", desired.label(key));
         let action = Action::CheckSsh(desired.nodes[key].host.clone());
-        Symptom::new(Kind::BackupHostUnreachable, text).action(action)
+        Problem::new(ProblemKind::BackupHostUnreachable, text).action(action)
     })
 }
 
 /// `place` is a node or the bucket.
-pub(crate) fn missing_backup(place: &str, object: &str) -> Symptom {
-    Symptom::new(Kind::BackupMissing, format!("the latest backup is missing from {place}"))
+pub(crate) fn missing_backup(place: &str, object: &str) -> Problem {
+    Problem::new(ProblemKind::BackupMissing, format!("the latest backup is missing from {place}"))
         .detail(format!("{object} or its manifest no longer exists."))
 }
 
-pub(super) fn ineffective_retention(desired: &Desired) -> Option<Symptom> {
+pub(super) fn ineffective_retention(desired: &Desired) -> Option<Problem> {
     let text =
         format!("{} has no effect without retention.node", desired.ineffective_setting.as_ref()?);
     let detail =
         format!("No host deletes anything in {}, so it keeps growing.", desired.location());
-    Some(Symptom::new(Kind::RetentionIneffective, text).at(Config::RETENTION).detail(detail))
+    Some(Problem::new(ProblemKind::RetentionIneffective, text).at(Config::RETENTION).detail(detail))
 }
 
 /// `capacity` is the number of backups that fit in the directory of a node's host.
-fn large_retention(desired: &Desired, key: &NodeKey, capacity: u64) -> Option<Symptom> {
+fn large_retention(desired: &Desired, key: &NodeKey, capacity: u64) -> Option<Problem> {
     let directory = desired.directory.as_ref()?;
     let kept = desired.retention.count(Calendar::parse(&desired.calendar).ok()?.mean_gap_s()?);
     (kept > capacity).then(|| {
         let text = format!("the retention does not fit in {directory} on {}", desired.label(key));
-        Symptom::new(Kind::RetentionTooLarge, text).at(Config::RETENTION).detail(format!(
+        Problem::new(ProblemKind::RetentionTooLarge, text).at(Config::RETENTION).detail(format!(
             "It keeps about {kept} backups, and the disk has room for {capacity} of their current \
              size. After those, no backup is written there until one expires."
         ))
     })
 }
 
-pub(super) fn rated_drift(desired: &Desired, observed: &Observed) -> Vec<Symptom> {
+pub(super) fn rated_drift(desired: &Desired, observed: &Observed) -> Vec<Problem> {
     let failing = |node: &Node, sentence| {
         let (host, command) = (node.host.clone(), format!("tail {}", log_file(&desired.name)));
-        Symptom::new(Kind::BackupsFail, sentence).action(Action::Inspect { host, command })
+        Problem::new(ProblemKind::BackupsFail, sentence).action(Action::Inspect { host, command })
     };
     let hosts =
         desired.nodes.iter().filter_map(|(key, node)| Some((key, node, observed.host(key)?)));
@@ -90,7 +92,7 @@ pub(super) fn rated_drift(desired: &Desired, observed: &Observed) -> Vec<Symptom
             let sentence = format!("{}: {}", desired.label(key), finding.cause.into_drift()?);
             Some(match finding.step {
                 Step::Install { .. } | Step::Certify { .. } => {
-                    Symptom::repairable(Kind::Drift, sentence)
+                    Problem::repairable(ProblemKind::Drift, sentence)
                 }
                 _ => failing(node, sentence),
             })
@@ -106,9 +108,9 @@ pub(super) fn rated_drift(desired: &Desired, observed: &Observed) -> Vec<Symptom
                  `terraform-provider-etcd backup`, or wait for the timer.",
             ),
             (None, Some(command)) => {
-                Symptom::new(Kind::BackupsUnknown, status).action(Action::Run(command))
+                Problem::new(ProblemKind::BackupsUnknown, status).action(Action::Run(command))
             }
-            (None, None) => Symptom::new(Kind::BackupsUnknown, status).without_remedy(),
+            (None, None) => Problem::new(ProblemKind::BackupsUnknown, status).without_remedy(),
         });
     }
     found
@@ -146,7 +148,7 @@ mod tests {
         assert_eq!(find(&desired, &observed), []);
         desired.cluster.talos = Some(Talos { endpoints: Vec::new(), root_pem: String::new() });
         assert_eq!(
-            crate::lifecycle::symptoms::attribute(&desired, &observed),
+            crate::lifecycle::problems::attribute(&desired, &observed),
             [format!("the backup host of {} is unreachable", desired.label(&key("1")))]
         );
     }

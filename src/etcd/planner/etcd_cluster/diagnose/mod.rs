@@ -1,4 +1,4 @@
-//! The problems of a cluster (see [`crate::symptom`]).
+//! The problems of a cluster (see [`crate::problem`]).
 
 mod availability;
 mod data;
@@ -15,22 +15,22 @@ use crate::{
         takeover,
     },
     name::NodeKey,
-    symptom::{Action, Kind, Symptom},
+    problem::{Action, Problem, ProblemKind},
 };
 
 pub(super) use availability::impact;
 
 /// The problems other than drift.
-pub(super) fn find(state: &ClusterState<'_>) -> Vec<Symptom> {
-    let mut found = password_only::symptoms(state);
+pub(super) fn find(state: &ClusterState<'_>) -> Vec<Problem> {
+    let mut found = password_only::problems(state);
     found.extend(availability::of_cluster(state));
     found.extend(data::alarms(state));
-    found.extend(permission::symptom(state));
-    found.extend(loopback::symptoms(state));
-    found.extend(resolution::symptom(state));
+    found.extend(permission::problem(state));
+    found.extend(loopback::problems(state));
+    found.extend(resolution::problem(state));
     found.extend(hosts::unreachable_ca(state));
     found.extend(availability::unmanaged_members(state));
-    found.extend(drained::symptoms(state));
+    found.extend(drained::problems(state));
     for key in state.nodes() {
         found.extend(availability::hung_member(state, key));
         found.extend(data::divergence(state, key));
@@ -42,17 +42,17 @@ pub(super) fn find(state: &ClusterState<'_>) -> Vec<Symptom> {
 }
 
 /// The drift, and unhealthy members that no drift explains.
-pub(super) fn rated_drift(state: &ClusterState<'_>) -> Vec<Symptom> {
+pub(super) fn rated_drift(state: &ClusterState<'_>) -> Vec<Problem> {
     let rated = |kind, key: Option<&NodeKey>, sentence: &str| {
-        let symptom = Symptom::repairable(kind, sentence);
+        let problem = Problem::repairable(kind, sentence);
         match key {
-            _ if kind == Kind::SplitBrain => symptom.without_remedy(),
+            _ if kind == ProblemKind::SplitBrain => problem.without_remedy(),
             // An apply would fail on the drain's lock.
-            Some(key) if state.is_drained(key) => symptom.without_remedy(),
+            Some(key) if state.is_drained(key) => problem.without_remedy(),
             Some(key) if state.host(key).is_none() => {
-                symptom.action(Action::CheckSsh(state.desired.nodes[key].host.clone()))
+                problem.action(Action::CheckSsh(state.desired.nodes[key].host.clone()))
             }
-            _ => symptom,
+            _ => problem,
         }
     };
     let drift = drift_entries(state);
@@ -60,7 +60,8 @@ pub(super) fn rated_drift(state: &ClusterState<'_>) -> Vec<Symptom> {
         !state.is_healthy(key) && drift.iter().all(|entry| entry.node.as_ref() != Some(key))
     });
     let members = unexplained.map(|key| {
-        let kind = state.port_holder(key).map_or(Kind::MemberUnhealthy, |_| Kind::PortTaken);
+        let kind =
+            state.port_holder(key).map_or(ProblemKind::MemberUnhealthy, |_| ProblemKind::PortTaken);
         rated(kind, Some(key), &why_not_healthy(state, key))
     });
     let entries = drift.iter().map(|entry| rated(entry.kind, entry.node.as_ref(), &entry.sentence));

@@ -1,14 +1,14 @@
 //! The one list of problems.
 //!
 //! If each report derived its own problems, they would disagree: the plan would warn about a full
-//! disk while `doctor` finds nothing. So a resource derives each problem once, as a [`Symptom`] of
-//! a [`Kind`], and the reports are views. For that disk:
+//! disk while `doctor` finds nothing. So a resource derives each problem once, as a [`Problem`] of
+//! a [`ProblemKind`], and the reports are views. For that disk:
 //!
 //! | View | Shows |
 //! |---|---|
-//! | The plan | [`Symptom::warning`], and the sentence in the `problems` attribute |
+//! | The plan | [`Problem::warning`], and the sentence in the `problems` attribute |
 //! | `status`, `etcd_status`, the HTML page | The severity and the sentence |
-//! | `doctor` | Those, and [`Symptom::advice`] |
+//! | `doctor` | Those, and [`Problem::advice`] |
 //! | Prometheus | The rule that the kind names |
 
 mod health;
@@ -18,18 +18,18 @@ use model::{Diagnostic, Path};
 use serde::Serialize;
 
 pub use health::Health;
-pub use kind::{Alert, Definition, Kind, Place};
+pub use kind::{Alert, Definition, Place, ProblemKind};
 
 /// One observed problem. Its JSON is part of the output of `status --json`.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[must_use]
-pub struct Symptom {
+pub struct Problem {
     /// The severity.
     pub health: Health,
     /// One line, without the resource's name and a final period.
     pub sentence: String,
     #[serde(skip)]
-    pub kind: Kind,
+    pub kind: ProblemKind,
     #[serde(skip)]
     pub action: Option<Action>,
     #[serde(skip)]
@@ -68,14 +68,14 @@ fn printable(text: &str) -> String {
     text.replace(char::is_control, " ")
 }
 
-impl Symptom {
-    pub fn new(kind: Kind, sentence: impl AsRef<str>) -> Self {
+impl Problem {
+    pub fn new(kind: ProblemKind, sentence: impl AsRef<str>) -> Self {
         let (health, sentence) = (kind.definition().health, printable(sentence.as_ref()));
         Self { health, sentence, kind, action: None, wording: Wording::default() }
     }
 
     /// A problem that an apply repairs.
-    pub fn repairable(kind: Kind, sentence: impl AsRef<str>) -> Self {
+    pub fn repairable(kind: ProblemKind, sentence: impl AsRef<str>) -> Self {
         Self::new(kind, sentence).action(Action::PlanAndApply)
     }
 
@@ -139,7 +139,7 @@ impl Symptom {
 }
 
 /// Sorts by descending severity and removes duplicates.
-pub(crate) fn sorted(mut problems: Vec<Symptom>) -> Vec<Symptom> {
+pub(crate) fn sorted(mut problems: Vec<Problem>) -> Vec<Problem> {
     problems.sort_by(|one, other| {
         let worst = other.health.cmp(&one.health);
         worst.then_with(|| one.sentence.cmp(&other.sentence))
@@ -148,6 +148,6 @@ pub(crate) fn sorted(mut problems: Vec<Symptom>) -> Vec<Symptom> {
     problems
 }
 
-pub fn worst(problems: &[Symptom]) -> Health {
+pub fn worst(problems: &[Problem]) -> Health {
     problems.iter().map(|problem| problem.health).max().unwrap_or_default()
 }

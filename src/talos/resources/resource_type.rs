@@ -4,7 +4,7 @@ use model::{Attr, Diagnostics, Model, field::Field};
 use talos_planner::{Common, Config, CopyConfig, Desired, FactoryInputs, Handle, Observed};
 
 /// The model of either resource type.
-pub(crate) trait Kind: Model {
+pub(crate) trait ResourceType: Model {
     const TYPE_NAME: &'static str;
 
     fn common(&self) -> &Common;
@@ -37,7 +37,7 @@ pub(crate) trait Kind: Model {
     }
 }
 
-impl Kind for Config {
+impl ResourceType for Config {
     const TYPE_NAME: &'static str = "talos_artifact";
 
     fn common(&self) -> &Common {
@@ -96,7 +96,7 @@ impl Kind for Config {
     }
 }
 
-impl Kind for CopyConfig {
+impl ResourceType for CopyConfig {
     const TYPE_NAME: &'static str = "talos_artifact_copy";
 
     fn common(&self) -> &Common {

@@ -1,4 +1,4 @@
-//! The problems of any resource on hosts, for each view (see [`crate::symptom`]).
+//! The problems of any resource on hosts, for each view (see [`crate::problem`]).
 
 use model::Diagnostics;
 
@@ -11,18 +11,18 @@ use crate::{
         read_only, timer_helper,
     },
     observation::observed::Observed,
-    symptom::{Kind, Place, Symptom, sorted},
+    problem::{Place, Problem, ProblemKind, sorted},
 };
 
-fn beyond_drift<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<Symptom> {
-    let mut found = desired.symptoms(observed);
+fn beyond_drift<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<Problem> {
+    let mut found = desired.problems(observed);
     for (key, node) in desired.nodes() {
         found.extend(
-            observed.host(key).into_iter().flat_map(|host| drop_in::symptoms(&node.host, host)),
+            observed.host(key).into_iter().flat_map(|host| drop_in::problems(&node.host, host)),
         );
     }
     if let Some(period_ms) = &observed.period_ms {
-        found.extend(clock::symptoms(desired, observed, period_ms));
+        found.extend(clock::problems(desired, observed, period_ms));
     }
     found
 }
@@ -30,28 +30,30 @@ fn beyond_drift<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<Symptom> {
 /// The warnings of a refresh.
 pub(crate) fn warn<D: OnHosts>(view: &View<D>, diagnostics: &mut Diagnostics) {
     let mut found = beyond_drift(&view.desired, &view.observed);
-    found.retain(|symptom| !(view.is_ca_reported && symptom.kind == Kind::CaUnreachable));
+    found.retain(|problem| !(view.is_ca_reported && problem.kind == ProblemKind::CaUnreachable));
     diagnostics.extend(view.desired.warnings(found));
 }
 
 /// The `problems` attribute.
 pub fn attribute<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<String> {
     let mut found = sorted(beyond_drift(desired, observed));
-    found.retain(|symptom| symptom.kind.definition().place == Place::Problems);
-    found.into_iter().map(|symptom| symptom.sentence).collect()
+    found.retain(|problem| problem.kind.definition().place == Place::Problems);
+    found.into_iter().map(|problem| problem.sentence).collect()
 }
 
 /// Everything that a refresh reports in any way, most severe first.
-pub(crate) fn all<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<Symptom> {
+pub(crate) fn all<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<Problem> {
     let mut found = beyond_drift(desired, observed);
     found.extend(desired.rated_drift(observed));
     let of_helpers = timer_helper::drift(desired, observed).into_iter();
-    found.extend(of_helpers.map(|sentence| Symptom::repairable(Kind::OutdatedHelper, sentence)));
+    found.extend(
+        of_helpers.map(|sentence| Problem::repairable(ProblemKind::OutdatedHelper, sentence)),
+    );
     let of_login = read_only::drift(desired, observed).into_iter();
-    found.extend(of_login.map(|sentence| Symptom::repairable(Kind::Drift, sentence)));
+    found.extend(of_login.map(|sentence| Problem::repairable(ProblemKind::Drift, sentence)));
     let errors = D::check(Stage::Read, &View::of(desired.clone(), observed.clone())).errors();
     found.extend(errors.0.into_iter().map(|error| {
-        Symptom::new(Kind::Unmanageable, error.summary).detail(error.cause).hint(error.hint)
+        Problem::new(ProblemKind::Unmanageable, error.summary).detail(error.cause).hint(error.hint)
     }));
     sorted(found)
 }

@@ -14,32 +14,32 @@ use crate::{
     },
     name::NodeKey,
     options::attribute_of,
-    symptom::{Kind, Symptom},
+    problem::{Problem, ProblemKind},
 };
 
 /// etcd keeps an alarm until it is disarmed, even after its cause is fixed.
-pub(super) fn alarms(state: &ClusterState<'_>) -> Vec<Symptom> {
-    let symptom = |(id, alarm): (u64, Alarm)| {
+pub(super) fn alarms(state: &ClusterState<'_>) -> Vec<Problem> {
+    let problem = |(id, alarm): (u64, Alarm)| {
         let (kind, detail) = match alarm {
             Alarm::NoSpace => (
-                Kind::NoSpaceAlarm,
+                ProblemKind::NoSpaceAlarm,
                 "The database has reached its quota, and the cluster rejects all writes except \
                  deletions.",
             ),
             Alarm::Corrupt => (
-                Kind::CorruptAlarm,
+                ProblemKind::CorruptAlarm,
                 "The members' data is inconsistent, and the cluster rejects writes.",
             ),
-            Alarm::Other(_) => (Kind::OtherAlarm, "This provider does not know that alarm."),
+            Alarm::Other(_) => (ProblemKind::OtherAlarm, "This provider does not know that alarm."),
         };
         let source = alarm_source(state, id);
-        Symptom::new(kind, format!("{source} raised the alarm {alarm}")).detail(detail)
+        Problem::new(kind, format!("{source} raised the alarm {alarm}")).detail(detail)
     };
-    raised(state).into_iter().map(symptom).collect()
+    raised(state).into_iter().map(problem).collect()
 }
 
 /// An apply discards a member's data only after etcd's own alarm, so this is not drift.
-pub(super) fn divergence(state: &ClusterState<'_>, key: &NodeKey) -> Option<Symptom> {
+pub(super) fn divergence(state: &ClusterState<'_>, key: &NodeKey) -> Option<Problem> {
     let member = state.member(key).filter(|etcd| !etcd.has_alarm(&Alarm::Corrupt))?;
     let peers = state.statuses().filter(|etcd| etcd.cluster_id == member.cluster_id);
     let all: Vec<Position> = peers.filter_map(|etcd| etcd.position).collect();
@@ -65,20 +65,20 @@ pub(super) fn divergence(state: &ClusterState<'_>, key: &NodeKey) -> Option<Symp
     };
     let text = format!("the data of {} has diverged from that of {others}", desired.label(key));
     let revisions: Vec<String> = all.iter().map(|one| one.revision.to_string()).collect();
-    Some(Symptom::new(Kind::Divergence, text).hint(hint).detail(format!(
+    Some(Problem::new(ProblemKind::Divergence, text).hint(hint).detail(format!(
         "The members have the revisions {}, which their raft indexes do not explain. Clients of \
          this member read other data, and backups are taken from another one.",
         revisions.join(", ")
     )))
 }
 
-pub(super) fn full_database(state: &ClusterState<'_>, key: &NodeKey) -> Option<Symptom> {
+pub(super) fn full_database(state: &ClusterState<'_>, key: &NodeKey) -> Option<Problem> {
     let (desired, bytes) = (state.desired, state.response(key)?.database_size_bytes);
     is_nearly_full(desired, bytes).then(|| {
         let (used, quota) = (mebibytes(bytes), mebibytes(desired.quota_bytes()));
         let host = &desired.nodes[key].host;
         let text = format!("the database on {host} uses {used} of its {quota} quota");
-        Symptom::new(Kind::DatabaseNearlyFull, text).at(attribute_of("quota-backend-bytes")).detail(
+        Problem::new(ProblemKind::DatabaseNearlyFull, text).at(attribute_of("quota-backend-bytes")).detail(
             "When the database reaches the quota, etcd rejects writes and raises a NOSPACE alarm.",
         )
     })

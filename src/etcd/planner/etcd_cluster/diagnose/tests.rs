@@ -9,12 +9,12 @@ use crate::{
         desired, etcd_mut, host_mut, lose, observed, planned, silence, stop, unit_mut, warned,
         without_quorum,
     },
-    lifecycle::{on_hosts::OnHosts as _, symptoms},
+    lifecycle::{on_hosts::OnHosts as _, problems},
     observation::{
         facts::{CheckResult, MemberFact, Override, UnitFact},
         observed::Observed,
     },
-    symptom::Kind,
+    problem::ProblemKind,
 };
 
 fn check(change: impl Fn(&mut Observed), expected: &Expect) {
@@ -185,10 +185,10 @@ fn expect_in_every_view(words: &str, change: impl Fn(&mut Observed)) {
     let desired = desired(3);
     let mut facts = observed(&desired);
     change(&mut facts);
-    let [sentence] = &symptoms::attribute(&desired, &facts)[..] else { panic!("one problem") };
+    let [sentence] = &problems::attribute(&desired, &facts)[..] else { panic!("one problem") };
     assert!(sentence.contains(words), "{sentence}");
     assert!(warned(&desired, &facts).contains(sentence));
-    assert_eq!(symptoms::all(&desired, &facts)[0].sentence, *sentence);
+    assert_eq!(problems::all(&desired, &facts)[0].sentence, *sentence);
     assert_eq!((desired.status(&facts), desired.drift(&facts)), ("ready".to_owned(), Vec::new()));
 }
 
@@ -222,7 +222,7 @@ fn running_members_that_cannot_be_queried_have_not_lost_quorum() {
     for node in ["1", "2", "3"] {
         silence(&mut facts, node);
     }
-    assert_eq!(symptoms::all(&desired, &facts)[0].kind, Kind::HealthHidden);
+    assert_eq!(problems::all(&desired, &facts)[0].kind, ProblemKind::HealthHidden);
 }
 
 #[test]

@@ -21,16 +21,17 @@ use crate::{
     },
     name::NodeKey,
     observation::facts::{MemberFact, UnitFact},
-    symptom::{Action, Kind, Symptom},
+    problem::{Action, Problem, ProblemKind},
 };
 
 /// With no healthy member, the cluster has either lost quorum or cannot be observed.
-pub(super) fn of_cluster(state: &ClusterState<'_>) -> Option<Symptom> {
+pub(super) fn of_cluster(state: &ClusterState<'_>) -> Option<Problem> {
     let total = state.desired.nodes.len();
     Some(match unavailable(state)? {
-        Unavailable::Denied => {
-            Symptom::new(Kind::HealthHidden, "the members deny access to their health status")
-        }
+        Unavailable::Denied => Problem::new(
+            ProblemKind::HealthHidden,
+            "the members deny access to their health status",
+        ),
         // A member that starts without quorum answers no client.
         Unavailable::HostsUnreachable(_) if state.nodes().any(|key| is_starting(state, key)) => {
             lost_quorum(state).action(Action::RecoverQuorum)
@@ -38,21 +39,24 @@ pub(super) fn of_cluster(state: &ClusterState<'_>) -> Option<Symptom> {
         Unavailable::HostsUnreachable(count) => {
             let hosts = if total == 1 { "host" } else { "hosts" };
             let text = format!("{count} of {total} {hosts} could not be reached");
-            Symptom::new(Kind::HostsUnreachable, text).without_remedy()
+            Problem::new(ProblemKind::HostsUnreachable, text).without_remedy()
         }
         Unavailable::QuorumLost if !state.is_bootstrapped() && !state.is_gone() => {
-            Symptom::repairable(Kind::QuorumLost, "there is no quorum, and no host records one")
+            Problem::repairable(
+                ProblemKind::QuorumLost,
+                "there is no quorum, and no host records one",
+            )
         }
         Unavailable::QuorumLost if state.has_lost_all_data() => {
             let text = "quorum is lost, and no member has data: restore a backup in place";
-            Symptom::new(Kind::DataLost, text)
+            Problem::new(ProblemKind::DataLost, text)
                 .summary(format!("Cluster {} has lost quorum and its data", state.desired.name))
                 .detail(sentence(&Blocker::AllDataLost.to_string()))
                 .without_remedy()
                 .action(Action::RestoreBackup)
         }
-        Unavailable::QuorumLost if may_serve_unobserved(state) => Symptom::new(
-            Kind::HealthHidden,
+        Unavailable::QuorumLost if may_serve_unobserved(state) => Problem::new(
+            ProblemKind::HealthHidden,
             "enough members may be running, but none can be queried",
         ),
         Unavailable::QuorumLost => lost_quorum(state).action(Action::RecoverQuorum),
@@ -94,14 +98,14 @@ fn may_serve_unobserved(state: &ClusterState<'_>) -> bool {
         && Quorum::of(state.desired.nodes.len()).is_met_by(state.nodes().filter(may_run).count())
 }
 
-fn lost_quorum(state: &ClusterState<'_>) -> Symptom {
+fn lost_quorum(state: &ClusterState<'_>) -> Problem {
     let (name, total) = (&state.desired.name, state.desired.nodes.len());
     let reasons = state.nodes().map(|key| why_not_healthy(state, key));
     let reasons = reasons.chain(old_cluster::unhealthy(state)).collect::<Vec<_>>().join("; ");
     let unreachable = state.nodes().filter(|key| state.host(key).is_none()).count();
     if Quorum::of(total).is_met_by(unreachable) {
-        return Symptom::new(
-            Kind::QuorumLost,
+        return Problem::new(
+            ProblemKind::QuorumLost,
             "quorum may be lost: no reachable member is healthy",
         )
         .summary(format!("Cluster {name} may have lost quorum"))
@@ -114,42 +118,45 @@ fn lost_quorum(state: &ClusterState<'_>) -> Symptom {
     }
     let text =
         format!("quorum is lost and the cluster rejects writes: 0 of {total} members healthy");
-    Symptom::new(Kind::QuorumLost, text)
+    Problem::new(ProblemKind::QuorumLost, text)
         .summary(format!("Cluster {name} has lost quorum"))
         .detail(format!("At the time of the refresh, it rejected writes: {reasons}."))
 }
 
 /// A member that runs but does not respond. An apply only waits for it, because a restart could
 /// hurt one that is merely overloaded. Without a quorum, a starting member does not respond either.
-pub(super) fn hung_member(state: &ClusterState<'_>, key: &NodeKey) -> Option<Symptom> {
+pub(super) fn hung_member(state: &ClusterState<'_>, key: &NodeKey) -> Option<Problem> {
     let is_hung =
         state.response(key)?.timed_out && state.members().is_some() && state.origin(key).is_none();
     let (host, unit) = (&state.desired.nodes[key].host, names::unit(&state.desired.name, key));
     is_hung.then(|| {
-        Symptom::new(Kind::MemberUnhealthy, format!("requests to the member on {host} time out"))
-            .detail(
-                "The member is still starting, is hung, or its host is overloaded. It does not \
+        Problem::new(
+            ProblemKind::MemberUnhealthy,
+            format!("requests to the member on {host} time out"),
+        )
+        .detail(
+            "The member is still starting, is hung, or its host is overloaded. It does not \
                  count as healthy, and an apply waits for it.",
-            )
-            .hint(format!(
-                "Check the load and `journalctl -u {unit}` on {host}. If the member is hung, run \
+        )
+        .hint(format!(
+            "Check the load and `journalctl -u {unit}` on {host}. If the member is hung, run \
                  `systemctl restart {unit}` there."
-            ))
+        ))
     })
 }
 
 /// Entries of the member list that belong to no node.
-pub(super) fn unmanaged_members(state: &ClusterState<'_>) -> Vec<Symptom> {
+pub(super) fn unmanaged_members(state: &ClusterState<'_>) -> Vec<Problem> {
     state.unknown_members().into_iter().map(|member| unmanaged_member(state, member)).collect()
 }
 
-fn unmanaged_member(state: &ClusterState<'_>, member: &MemberFact) -> Symptom {
+fn unmanaged_member(state: &ClusterState<'_>, member: &MemberFact) -> Problem {
     let name = label(member);
     if let Some(added) = as_added(state, member) {
         // Its own host is not observed.
         let now = AsOf(state.hosts().map(|host| host.now_ms).max().unwrap_or_default());
-        return Symptom::new(
-            Kind::UnmanagedMember,
+        return Problem::new(
+            ProblemKind::UnmanagedMember,
             format!("a running or interrupted apply added {name}"),
         )
         .detail(
@@ -167,11 +174,14 @@ fn unmanaged_member(state: &ClusterState<'_>, member: &MemberFact) -> Symptom {
     } else {
         "It counts toward quorum"
     };
-    Symptom::new(Kind::UnmanagedMember, format!("{name} is in the member list but not in nodes"))
-        .detail(format!("{effect}. The provider does not remove members that it did not add."))
-        .hint(format!(
-            "If you do not need it, run this on a member's host:\n  {} member remove {:x}",
-            names::etcdctl(&state.desired.name),
-            member.id
-        ))
+    Problem::new(
+        ProblemKind::UnmanagedMember,
+        format!("{name} is in the member list but not in nodes"),
+    )
+    .detail(format!("{effect}. The provider does not remove members that it did not add."))
+    .hint(format!(
+        "If you do not need it, run this on a member's host:\n  {} member remove {:x}",
+        names::etcdctl(&state.desired.name),
+        member.id
+    ))
 }

@@ -42,11 +42,11 @@ macro_rules! kinds {
     ($($name:ident($health:ident, $place:ident): $title:expr, $remedy:expr, $alert:expr;)*) => {
         /// Code decides by this, never by a problem's sentence.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum Kind {
+        pub enum ProblemKind {
             $($name,)*
         }
 
-        impl Kind {
+        impl ProblemKind {
             pub const ALL: &[Self] = &[$(Self::$name,)*];
 
             pub fn definition(self) -> Definition {

@@ -1,4 +1,4 @@
-//! The problems of a CA (see [`crate::symptom`]).
+//! The problems of a CA (see [`crate::problem`]).
 
 use model::Diagnostics;
 
@@ -7,10 +7,10 @@ use super::{
     desired::{Desired, View},
 };
 use crate::{
-    lifecycle::{dead_host::Impact, on_hosts::OnHosts as _, symptoms},
+    lifecycle::{dead_host::Impact, on_hosts::OnHosts as _, problems},
     name::NodeKey,
     observation::{facts::Fact, observed::Observed},
-    symptom::{Action, Kind, Symptom},
+    problem::{Action, Problem, ProblemKind},
 };
 
 const DAY_MS: i64 = 24 * 3_600_000;
@@ -58,63 +58,69 @@ impl<'a> Expiry<'a> {
         self.left_ms / DAY_MS
     }
 
-    fn symptom(self) -> Symptom {
+    fn problem(self) -> Problem {
         let when = match self.left_ms {
             ..=0 => "has expired".to_owned(),
             _ => format!("expires in {} days", self.days()),
         };
-        let symptom =
-            Symptom::new(Kind::CaExpires, format!("its {} on {} {when}", self.what, self.host));
+        let problem = Problem::new(
+            ProblemKind::CaExpires,
+            format!("its {} on {} {when}", self.what, self.host),
+        );
         if self.is_signed_by_parent {
-            return symptom.without_remedy().detail(
+            return problem.without_remedy().detail(
                 "Have intermediate_csr signed again by the parent CA, and set signed_chain to the \
                  result. The key and the root stay the same, and no member restarts.",
             );
         }
-        symptom.detail(
+        problem.detail(
             "When it expires, every certificate that it signed becomes invalid and the members \
              reject each other.",
         )
     }
 }
 
-pub(super) fn find(desired: &Desired, observed: &Observed) -> Vec<Symptom> {
+pub(super) fn find(desired: &Desired, observed: &Observed) -> Vec<Problem> {
     let expiring = Expiry::all(desired, observed).into_iter().filter(|one| one.days() < SOON_DAYS);
     let standbys = desired.nodes.iter().filter(|(key, _)| **key != desired.active);
     let unreachable =
         standbys.filter(|(key, _)| observed.host(key).is_none()).map(|(key, node)| {
             let text = format!("the standby on {} is unreachable", desired.label(key));
-            Symptom::new(Kind::StandbyUnreachable, text).action(Action::CheckSsh(node.host.clone()))
+            Problem::new(ProblemKind::StandbyUnreachable, text)
+                .action(Action::CheckSsh(node.host.clone()))
         });
     expiring
-        .map(Expiry::symptom)
+        .map(Expiry::problem)
         .chain(unreachable)
         .chain(damaged_root_key(desired, observed))
         .collect()
 }
 
 /// If another node has an intact copy, this is drift instead.
-fn damaged_root_key(desired: &Desired, observed: &Observed) -> Option<Symptom> {
+fn damaged_root_key(desired: &Desired, observed: &Observed) -> Option<Problem> {
     let key = copies::source(desired, observed)?;
     let why = observed.host(key)?.ca.as_ref()?.root_key.error()?;
     let text = format!("the root key on {} is damaged", desired.label(key));
     let detail = format!("The CA still signs, but cannot renew its intermediate: {why}.");
-    Some(Symptom::new(Kind::RootKeyDamaged, text).detail(detail))
+    Some(Problem::new(ProblemKind::RootKeyDamaged, text).detail(detail))
 }
 
-pub(super) fn rated_drift(desired: &Desired, observed: &Observed) -> Vec<Symptom> {
+pub(super) fn rated_drift(desired: &Desired, observed: &Observed) -> Vec<Problem> {
     let drift = desired.drift(observed).into_iter();
     let status = Some(desired.status(observed)).filter(|status| status != "ready");
     let status = status.map(|status| match observed.hosts.get(&desired.active) {
-        Some(Fact::Known(_)) => Symptom::repairable(Kind::CaDown, status),
+        Some(Fact::Known(_)) => Problem::repairable(ProblemKind::CaDown, status),
         Some(Fact::Unknown(why)) => {
             let (active, next) = (desired.label(&desired.active), successor(desired, observed));
-            Symptom::new(Kind::HostsUnreachable, format!("{active} is unreachable ({why}){next}"))
-                .action(Action::CheckSsh(desired.nodes[&desired.active].host.clone()))
+            Problem::new(
+                ProblemKind::HostsUnreachable,
+                format!("{active} is unreachable ({why}){next}"),
+            )
+            .action(Action::CheckSsh(desired.nodes[&desired.active].host.clone()))
         }
-        None => Symptom::new(Kind::HostsUnreachable, status),
+        None => Problem::new(ProblemKind::HostsUnreachable, status),
     });
-    drift.map(|sentence| Symptom::repairable(Kind::Drift, sentence)).chain(status).collect()
+    drift.map(|sentence| Problem::repairable(ProblemKind::Drift, sentence)).chain(status).collect()
 }
 
 /// A hint that names the standby that can replace the active node.
@@ -149,10 +155,10 @@ pub(super) fn impact(desired: &Desired, key: &NodeKey, observed: &Observed) -> I
 
 /// The warnings of a refresh.
 pub(super) fn warnings(view: &View, diagnostics: &mut Diagnostics) {
-    symptoms::warn(view, diagnostics);
+    problems::warn(view, diagnostics);
     let mut later = Expiry::all(&view.desired, &view.observed);
     later.retain(|one| (SOON_DAYS..NOTICE_DAYS).contains(&one.days()) && !one.is_signed_by_parent);
-    diagnostics.extend(view.desired.warnings(later.into_iter().map(Expiry::symptom)));
+    diagnostics.extend(view.desired.warnings(later.into_iter().map(Expiry::problem)));
 }
 
 #[cfg(test)]
@@ -185,7 +191,7 @@ mod tests {
         let mut host = host(&desired);
         host.ca.as_mut().expect("a CA").root_key = "it is truncated".to_owned().into();
         let observed = observation_of(host);
-        let problems = symptoms::attribute(&desired, &observed);
+        let problems = problems::attribute(&desired, &observed);
         assert_eq!(problems, ["the root key on node 1 (10.0.1.10) is damaged"]);
         assert_eq!((&*desired.status(&observed), desired.drift(&observed)), ("ready", vec![]));
     }

@@ -15,10 +15,10 @@ use crate::{
     host::disk_space,
     name::NodeKey,
     pki::renewal::check_interval_minutes,
-    symptom::{Kind, Symptom},
+    problem::{Problem, ProblemKind},
 };
 
-pub(super) fn of_node(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Symptom> {
+pub(super) fn of_node(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Problem> {
     let (desired, Some(host)) = (state.desired, state.host(key)) else { return Vec::new() };
     let name = &desired.nodes[key].host;
     let failed_renewal = |role: Role| {
@@ -26,7 +26,7 @@ pub(super) fn of_node(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Symptom> {
         (host.units.get(&format!("{stem}.service"))?.active_state == ActiveState::Failed).then(
             || {
                 let text = format!("the last renewal of the {role} certificate on {name} failed");
-                Symptom::new(Kind::RenewalFailed, text)
+                Problem::new(ProblemKind::RenewalFailed, text)
                     .detail(format!(
                         "The timer also tests renewals that are not due yet. It retries every {} \
                      minutes.",
@@ -42,27 +42,27 @@ pub(super) fn of_node(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Symptom> {
     let renewals = Role::ALL.into_iter().filter_map(failed_renewal);
     let disks: Vec<&str> = desired.disks.by_attribute().map(|(_, path)| path).collect();
     let roots = edited_kept_roots(desired, host).map(|path| {
-        Symptom::new(Kind::KeptRootsEdited, format!("{path} was edited on {name}"))
+        Problem::new(ProblemKind::KeptRootsEdited, format!("{path} was edited on {name}"))
             .detail("From its next start, the member trusts every root in that file.")
     });
-    disk_space::symptom(name, host, &disks).into_iter().chain(roots).chain(renewals).collect()
+    disk_space::problem(name, host, &disks).into_iter().chain(roots).chain(renewals).collect()
 }
 
 /// This is not drift: an apply cannot open a port, and it can still issue certificates for these
 /// hosts through the provider.
-pub(super) fn unreachable_ca(state: &ClusterState<'_>) -> Option<Symptom> {
+pub(super) fn unreachable_ca(state: &ClusterState<'_>) -> Option<Problem> {
     let (desired, without_ca) = (state.desired, without_ca(state));
     let (first, why) = without_ca.first()?;
     let nodes: Vec<String> = without_ca.iter().map(|(key, _)| desired.label(key)).collect();
     let text = format!("{} cannot reach the CA {}", nodes.join(", "), desired.issuer.name);
-    let symptom = Symptom::new(Kind::CaUnreachable, text)
+    let problem = Problem::new(ProblemKind::CaUnreachable, text)
         .at(Config::ISSUER)
         .detail(format!("Certificates on these hosts cannot be renewed automatically: {why}."));
-    let (host, remedy) = (state.host(first)?, symptom.kind.definition().remedy);
+    let (host, remedy) = (state.host(first)?, problem.kind.definition().remedy);
     let is_port_open = desired.issuer.addresses().any(|address| host.connects_to(&address));
     Some(match ca_firewall_advice(state, first) {
-        _ if is_port_open => symptom.without_remedy(),
-        Some(advice) => symptom.hint(format!("{remedy} {advice}")),
-        None => symptom,
+        _ if is_port_open => problem.without_remedy(),
+        Some(advice) => problem.hint(format!("{remedy} {advice}")),
+        None => problem,
     })
 }

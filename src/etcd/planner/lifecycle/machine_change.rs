@@ -5,9 +5,9 @@ use crate::config::node::{Node, NodeConfig};
 /// What a change of a node's `host`, `address`, `machine` and `host_key` means to each caller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "they are the columns of a table")]
-pub struct Meaning {
+pub struct MachineChange {
     /// The node keeps its place, because its `host` or its address is unchanged.
-    pub stays: bool,
+    pub keeps_host: bool,
     /// The machine is declared to be another one, so the plan cannot rely on the refresh.
     pub is_replaced: bool,
     /// The user expects another machine or host key than the refresh did, so an empty machine is a
@@ -19,23 +19,23 @@ pub struct Meaning {
     pub keeps_pin: bool,
 }
 
-impl Meaning {
+impl MachineChange {
     /// For the settings as they are written.
-    pub fn of(was: &NodeConfig, now: &NodeConfig) -> Self {
+    pub fn between(was: &NodeConfig, now: &NodeConfig) -> Self {
         let address = |node: &NodeConfig| node.address.clone().unwrap_or_else(|| node.host.clone());
-        let mut meaning = Self::table(
+        let mut change = Self::table(
             [was.machine.as_deref(), now.machine.as_deref()],
             was.host == now.host,
             address(was) == address(now),
             // Tunnels reach several machines under one name.
             was.port == now.port || was.address == now.address,
         );
-        meaning.is_announced |= was.host_key != now.host_key;
-        meaning
+        change.is_announced |= was.host_key != now.host_key;
+        change
     }
 
     /// For validated nodes, which have no SSH settings.
-    pub(crate) fn of_nodes(was: &Node, now: &Node) -> Self {
+    pub(crate) fn between_nodes(was: &Node, now: &Node) -> Self {
         let machines = [was.machine.as_deref(), now.machine.as_deref()];
         Self::table(machines, was.host == now.host, was.address == now.address, true)
     }
@@ -52,8 +52,8 @@ impl Meaning {
             [None, Some(_)]           => (false, true,  !same_host, false),
             [Some(_), Some(_)]        => (true,  true,  true,  false),
         };
-        let stays = same_host || same_address;
-        Self { stays, is_replaced, is_announced, awaits_boot, keeps_pin }
+        let keeps_host = same_host || same_address;
+        Self { keeps_host, is_replaced, is_announced, awaits_boot, keeps_pin }
     }
 }
 
@@ -69,13 +69,13 @@ mod tests {
             ..NodeConfig::default()
         };
         let (unnamed, named) = (node("a", None), node("a", Some("vm1")));
-        let unchanged = Meaning::of(&named, &named);
-        assert_eq!(Meaning::of(&named, &unnamed), unchanged);
-        let first = Meaning { is_announced: true, keeps_pin: false, ..unchanged };
-        assert_eq!(Meaning::of(&unnamed, &named), first);
-        let moved = Meaning { stays: false, awaits_boot: true, ..first };
-        assert_eq!(Meaning::of(&unnamed, &node("b", Some("vm1"))), moved);
-        let replaced = Meaning { is_replaced: true, awaits_boot: true, ..first };
-        assert_eq!(Meaning::of(&named, &node("a", Some("vm2"))), replaced);
+        let unchanged = MachineChange::between(&named, &named);
+        assert_eq!(MachineChange::between(&named, &unnamed), unchanged);
+        let first = MachineChange { is_announced: true, keeps_pin: false, ..unchanged };
+        assert_eq!(MachineChange::between(&unnamed, &named), first);
+        let moved = MachineChange { keeps_host: false, awaits_boot: true, ..first };
+        assert_eq!(MachineChange::between(&unnamed, &node("b", Some("vm1"))), moved);
+        let replaced = MachineChange { is_replaced: true, awaits_boot: true, ..first };
+        assert_eq!(MachineChange::between(&named, &node("a", Some("vm2"))), replaced);
     }
 }
