@@ -26,7 +26,8 @@ pub(crate) async fn run() -> Result<String, Failed> {
     let caller = std::env::var("SUDO_USER").ok();
     let root = Root::host();
     let ledger = Ledger::current(&root)?;
-    let (mut report, mut entries) = (Report::default(), Vec::new());
+    let mut report = Report::default();
+    let mut entries = Vec::new();
     for owner in ledger.owners.keys() {
         match recorded(&root, &ledger, owner, caller.as_deref()) {
             Some((revision, calls)) => entries.push(entry(&root, revision, calls)),
@@ -67,7 +68,8 @@ async fn entry(root: &Root, revision: u32, calls: RecordedCalls) -> ReportEntry 
     let rules =
         calls.read_rbac.as_ref().map(|request| in_time(Box::pin(rbac::read(root, request))));
     let (facts, rules) = join(OptionFuture::from(facts), OptionFuture::from(rules)).await;
-    let ((mut facts, facts_failure), (rbac, rbac_failure)) = (split(facts), split(rules));
+    let (mut facts, facts_failure) = split(facts);
+    let (rbac, rbac_failure) = split(rules);
     // The settings of a CA's clusters are in other states.
     for ca in facts.iter_mut().flat_map(|facts| &mut facts.cas) {
         ca.consumers.iter_mut().for_each(|consumer| consumer.record.clear());

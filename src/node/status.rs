@@ -61,7 +61,8 @@ fn text(root: &Root) -> Result<String, Failed> {
     }
     for entry in journal::all(root)? {
         let since = rfc3339(entry.started_ms);
-        let (owner, by) = (&entry.owner, &entry.by);
+        let owner = &entry.owner;
+        let by = &entry.by;
         line(
             &mut out,
             &if entry.phase == "made" {

@@ -41,11 +41,15 @@ fn expand(input: &DeriveInput) -> syn::Result<TokenStream> {
     let all = |part: fn(&Parts) -> &TokenStream| -> TokenStream {
         fields.iter().map(part).cloned().collect()
     };
-    let (constants, declare) = (all(|field| &field.constant), all(|field| &field.declare));
-    let (decode, write) = (all(|field| &field.decode), all(|field| &field.write));
-    let (unknown, mark_unknown) = (all(|field| &field.unknown), all(|field| &field.mark_unknown));
+    let constants = all(|field| &field.constant);
+    let declare = all(|field| &field.declare);
+    let decode = all(|field| &field.decode);
+    let write = all(|field| &field.write);
+    let unknown = all(|field| &field.unknown);
+    let mark_unknown = all(|field| &field.mark_unknown);
     let accessors = all(|field| &field.accessors);
-    let (name, description) = (&input.ident, Options::parse(&input.attrs)?.description);
+    let name = &input.ident;
+    let description = Options::parse(&input.attrs)?.description;
     Ok(quote! {
         #[allow(dead_code, missing_docs, reason = "each field has a constant")]
         impl #name { #constants }
@@ -85,7 +89,9 @@ fn parts(owner: &Ident, field: &Field) -> syn::Result<Parts> {
     let Some(ident) = &field.ident else {
         return Err(Error::new_spanned(field, "the fields of a model have names"));
     };
-    let (options, ty, visibility) = (Options::parse(&field.attrs)?, &field.ty, &field.vis);
+    let options = Options::parse(&field.attrs)?;
+    let ty = &field.ty;
+    let visibility = &field.vis;
     if options.has("flatten") {
         let model = quote!(<#ty as ::model::Model>);
         let block = options.flattened.unwrap_or_else(|| quote!(#model::block()));

@@ -56,9 +56,11 @@ async fn ask_in_order(
     options.use_hosts_file = ResolveHosts::Never;
     // Each query is retransmitted within its own timeout.
     options.attempts = 0;
-    let (mut pending, mut failure) = (FuturesUnordered::new(), NetError::Timeout);
+    let mut pending = FuturesUnordered::new();
+    let mut failure = NetError::Timeout;
     for server in config.name_servers() {
-        let (domain, search) = (config.domain().cloned(), config.search().to_vec());
+        let domain = config.domain().cloned();
+        let search = config.search().to_vec();
         let alone = ResolverConfig::from_parts(domain, search, vec![server.clone()]);
         let builder = TokioResolver::builder_with_config(alone, TokioRuntimeProvider::default());
         let resolver = builder.with_options(options.clone()).build()?;

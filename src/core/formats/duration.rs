@@ -47,7 +47,8 @@ pub fn spelling(text: &str) -> String {
 
 fn lenient(text: &str) -> Option<u64> {
     let text: String = crate::text::word(text).split_whitespace().collect();
-    let (mut rest, mut total) = (text.as_str(), 0_u64);
+    let mut rest = text.as_str();
+    let mut total = 0_u64;
     while !rest.is_empty() {
         let (number, tail) = rest.split_at(rest.find(char::is_alphabetic)?);
         let (unit, tail) = tail.split_at(tail.bytes().take_while(u8::is_ascii_alphabetic).count());

@@ -289,8 +289,10 @@ fn matches_hash(hashed: &str, name: &str) -> bool {
 /// `*` matches any text and `?` one character (`ssh_config(5)`, PATTERNS). Backtracks only to the
 /// last star.
 fn glob(pattern: &str, text: &str) -> bool {
-    let (pattern, text) = (pattern.as_bytes(), text.as_bytes());
-    let (mut p, mut t) = (0, 0);
+    let pattern = pattern.as_bytes();
+    let text = text.as_bytes();
+    let mut p = 0;
+    let mut t = 0;
     let mut star: Option<(usize, usize)> = None;
     while t < text.len() {
         match pattern.get(p) {

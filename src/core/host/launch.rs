@@ -160,7 +160,8 @@ impl Launch<'_> {
             gave_password: false,
             prompt,
         };
-        let (mut end, mut delivered) = (None, Delivered::Nothing);
+        let mut end = None;
+        let mut delivered = Delivered::Nothing;
         let mut deadline = Instant::now() + self.limit;
         loop {
             let Ok(message) = timeout_at(deadline, read.wait()).await else {
@@ -433,7 +434,9 @@ pub(crate) fn parse(line: &str, nonce: &str) -> Option<Line> {
     // A banner without a trailing newline may precede it.
     let at = line.find("ETCD-NODE-")?;
     let mut words = line[at..].split(' ');
-    let (kind, shown, value) = (words.next()?, words.next()?, words.next()?);
+    let kind = words.next()?;
+    let shown = words.next()?;
+    let value = words.next()?;
     if shown != nonce || words.next().is_some() {
         return None;
     }

@@ -279,8 +279,8 @@ impl Node {
         name: &'static str,
         question: &Q,
     ) -> Result<Q::Response, NodeError> {
-        let (answer, seconds) =
-            (tokio::time::timeout(limit, reporter.answer(question)).await, limit.as_secs());
+        let answer = tokio::time::timeout(limit, reporter.answer(question)).await;
+        let seconds = limit.as_secs();
         answer
             .unwrap_or(Err(NodeErrorKind::Silent { seconds }))
             .map_err(|kind| self.failed(name, kind))

@@ -96,7 +96,8 @@ async fn pump(
     mut errors: Tail,
     end: watch::Sender<Option<Ending>>,
 ) {
-    let (mut exit_status, mut signal) = (None, None);
+    let mut exit_status = None;
+    let mut signal = None;
     let mut is_read = true;
     loop {
         let message = tokio::select! {

@@ -146,7 +146,8 @@ impl Pem {
 
     /// russh reads these formats only from PEM.
     fn parse_der(&self, der: &[u8], passphrase: Option<&str>) -> Option<PrivateKey> {
-        let (label, base64) = (&self.label, Zeroizing::new(STANDARD.encode(der)));
+        let label = &self.label;
+        let base64 = Zeroizing::new(STANDARD.encode(der));
         let pem = format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", *base64);
         decode_secret_key(&Zeroizing::new(pem), passphrase).ok()
     }

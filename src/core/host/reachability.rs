@@ -46,7 +46,8 @@ pub(crate) struct Route {
 
 impl Route {
     pub(crate) fn of(SshTarget { host, port, profile, .. }: &SshTarget) -> Self {
-        let (bastion, proxy_command) = (profile.bastion.clone(), profile.proxy_command.clone());
+        let bastion = profile.bastion.clone();
+        let proxy_command = profile.proxy_command.clone();
         Self { host: host.clone(), port: *port, bastion, proxy_command }
     }
 }
@@ -142,7 +143,8 @@ impl Reachability {
     /// Records the result of an attempt. Any answer, also a refusal, shows that the route works.
     pub(crate) fn record(&self, target: &SshTarget, error: Option<&Error>, is_full: bool) {
         let refusal = error.filter(|error| error.may_be_rate_limit()).cloned();
-        let (at, error) = (Instant::now(), error.filter(|error| error.is_unanswered()).cloned());
+        let at = Instant::now();
+        let error = error.filter(|error| error.is_unanswered()).cloned();
         self.with(target, |record| {
             let Record { failure: before, backoff, .. } = std::mem::take(record);
             let since =

@@ -26,7 +26,8 @@ pub(crate) struct Rejections(Mutex<HashMap<Credentials, Rejection>>);
 
 impl Rejections {
     fn of(&self, target: &SshTarget) -> Rejection {
-        let (user, profile) = (target.user().to_owned(), &target.profile);
+        let user = target.user().to_owned();
+        let profile = &target.profile;
         let key =
             (Route::of(target), user, profile.identities.clone(), profile.sudo_password.clone());
         Arc::clone(lock_ignoring_poison(&self.0).entry(key).or_default())

@@ -134,7 +134,8 @@ impl Offer {
 
     /// The line that makes the launch script fetch a helper of this size.
     pub(crate) fn line(&self, size_bytes: u32) -> String {
-        let (ip, port) = (self.address.ip(), self.address.port());
+        let ip = self.address.ip();
+        let port = self.address.port();
         format!("{size_bytes} {ip} {port} {}\n", self.token)
     }
 }

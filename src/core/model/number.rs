@@ -126,7 +126,8 @@ impl PartialOrd for Number {
 
 impl Ord for Number {
     fn cmp(&self, other: &Self) -> Ordering {
-        let (ours, theirs) = (self.magnitude(), other.magnitude());
+        let ours = self.magnitude();
+        let theirs = other.magnitude();
         match (ours.0, theirs.0) {
             (true, false) => Ordering::Greater,
             (false, true) => Ordering::Less,

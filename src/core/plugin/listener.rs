@@ -141,7 +141,9 @@ impl Listener {
                         continue;
                     }
                 };
-                let (tls, sender, clients) = (tls.clone(), sender.clone(), clients.clone());
+                let tls = tls.clone();
+                let sender = sender.clone();
+                let clients = clients.clone();
                 tokio::spawn(async move {
                     let stream: Box<dyn Transport> = match tls {
                         Some(tls) => match tls.accept(stream).await {

@@ -7,8 +7,11 @@
 use std::{env, error::Error, fs};
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let (mut includes, mut files, mut output) = (Vec::new(), Vec::new(), None);
-    let (mut has_imports, mut has_source_info) = (false, false);
+    let mut includes = Vec::new();
+    let mut files = Vec::new();
+    let mut output = None;
+    let mut has_imports = false;
+    let mut has_source_info = false;
     let mut arguments = env::args_os().skip(1);
     while let Some(argument) = arguments.next() {
         match argument.to_str() {

@@ -35,7 +35,8 @@ pub struct Grant<'a> {
 pub fn jwk(key: &KeyPair) -> Json {
     // An uncompressed point: 4, then x and y of 32 bytes each (SEC 1, 2.3.3).
     let point = key.public_key_raw();
-    let (x, y) = (encode(&point[1..33]), encode(&point[33..65]));
+    let x = encode(&point[1..33]);
+    let y = encode(&point[33..65]);
     json!({
         "use": "sig", "kty": "EC", "kid": kid(key), "crv": "P-256", "alg": "ES256", "x": x, "y": y
     })

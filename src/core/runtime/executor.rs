@@ -341,7 +341,8 @@ async fn remind(step: &(impl Display + Sync), obstacle: &Mutex<Option<String>>) 
     if !enabled!(Level::INFO) {
         return std::future::pending().await;
     }
-    let (began, mut elapsed) = (Instant::now(), REMINDERS.0);
+    let began = Instant::now();
+    let mut elapsed = REMINDERS.0;
     loop {
         sleep_until(began + elapsed).await;
         let reason = lock_ignoring_poison(obstacle)

@@ -83,7 +83,8 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
         route: impl Fn(&NodeConfig) -> Result<SshTarget, Diagnostic>,
     ) -> Result<Self, Diagnostics> {
         let mut diagnostics = Diagnostics::new();
-        let (mut targets, mut managed) = (BTreeMap::new(), BTreeSet::new());
+        let mut targets = BTreeMap::new();
+        let mut managed = BTreeSet::new();
         for (key, config) in nodes {
             let Ok(parsed) = NodeKey::parse(key) else {
                 continue;
@@ -206,7 +207,8 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
         let mut calls: FuturesUnordered<_> =
             self.keys().map(|key| call(key).map(move |answer| (key, answer))).collect();
         let mut awaited: BTreeSet<_> = self.keys().collect();
-        let (mut answers, mut deadline) = (Vec::new(), None);
+        let mut answers = Vec::new();
+        let mut deadline = None;
         loop {
             let next = match deadline {
                 None => calls.next().await,

@@ -5,7 +5,8 @@ const REDACTED: &str = "(redacted)";
 
 /// Replaces private keys, and the passwords in URLs. The text may be quoted, escaped or truncated.
 pub fn redact(text: &str) -> String {
-    let (mut shown, mut rest) = (String::new(), text);
+    let mut shown = String::new();
+    let mut rest = text;
     while let Some(first) = rest.chars().next() {
         if let Some((kept, hidden)) = secret_at_start(rest) {
             shown.extend([&rest[..kept], REDACTED]);

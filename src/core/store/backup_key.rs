@@ -58,7 +58,8 @@ where
     F: Future<Output = Result<T, SdkError<E, Response>>>,
     E: std::error::Error + ProvideErrorMetadata + 'static,
 {
-    let (deadline, mut delay) = (Instant::now() + PROPAGATION, FIRST_DELAY);
+    let deadline = Instant::now() + PROPAGATION;
+    let mut delay = FIRST_DELAY;
     loop {
         let error = match Box::pin(call()).await {
             Ok(_) => return Ok(()),
@@ -235,7 +236,8 @@ impl Kms {
         let call = self.0.enable_key_rotation().rotation_period_in_days(days);
         eventually(&doing, || call.clone().key_id(id(arn)).send()).await?;
         // The writes have succeeded, so the next refresh reports whatever reads still do not show.
-        let (deadline, mut confirmations) = (Instant::now() + PROPAGATION, 0);
+        let deadline = Instant::now() + PROPAGATION;
+        let mut confirmations = 0;
         while Instant::now() < deadline {
             confirmations = match Box::pin(self.key_drift(key, arn)).await {
                 Ok(Some(drift)) if drift.is_empty() => confirmations + 1,

@@ -67,7 +67,8 @@ impl Bucket {
         cluster: &Name,
         search: &Search<'_>,
     ) -> Result<Catalogue, Error> {
-        let (folder, delta_folder) = (folder(prefix, cluster), delta::folder(prefix, cluster));
+        let delta_folder = delta::folder(prefix, cluster);
+        let folder = folder(prefix, cluster);
         let skip_claims = |path: &str| path.starts_with(CLAIMS).then(|| format!("{CLAIMS}~"));
         let mut catalogue =
             Catalogue::new(self.list_skipping(&folder, skip_claims).await?.files, None);

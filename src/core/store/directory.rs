@@ -64,7 +64,8 @@ impl Directory {
 
     /// Lists the files in the directory, recursively.
     pub fn list(&self) -> Result<Vec<Listed>, Error> {
-        let (mut files, mut open) = (Vec::new(), vec![self.0.clone()]);
+        let mut files = Vec::new();
+        let mut open = vec![self.0.clone()];
         while let Some(directory) = open.pop() {
             let entries = match fs::read_dir(&directory) {
                 Ok(entries) => entries,
@@ -73,7 +74,8 @@ impl Directory {
             };
             for entry in entries {
                 let entry = entry.map_err(|error| failed("listing", &directory, &error))?;
-                let (path, metadata) = (entry.path(), entry.metadata());
+                let path = entry.path();
+                let metadata = entry.metadata();
                 let metadata = metadata.map_err(|error| failed("listing", &path, &error))?;
                 if metadata.is_dir() {
                     open.push(path);

@@ -67,7 +67,8 @@ pub(crate) fn client(
                 .build_with_resolver(Resolver)
         })
     };
-    let (direct, proxied) = (through(ProxyConfig::disabled()), through(proxy));
+    let direct = through(ProxyConfig::disabled());
+    let proxied = through(proxy);
     Ok(http_client_fn(move |settings, components| {
         SharedHttpConnector::new(Routes {
             direct: direct.http_connector(settings, components),

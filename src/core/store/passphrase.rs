@@ -80,7 +80,8 @@ pub async fn passphrase_id(passphrase: String, schedule_id: String) -> Result<St
 fn identify(passphrase: &str, schedule_id: &str, work_factor: u8) -> String {
     let _exclusive = lock_ignoring_poison(&UNLOCKED);
     let parameters = ::scrypt::Params::new(work_factor, 8, 1).expect("age uses these parameters");
-    let (salt, mut id) = (format!("passphrase ID of {schedule_id}"), [0; 16]);
+    let salt = format!("passphrase ID of {schedule_id}");
+    let mut id = [0; 16];
     ::scrypt::scrypt(passphrase.as_bytes(), salt.as_bytes(), &parameters, &mut id)
         .expect("the output is not empty");
     hex::encode(id)

@@ -133,10 +133,11 @@ async fn call<R: Message + Default + 'static>(
     method: &str,
     request: impl Message + 'static,
 ) -> Result<Streaming<R>, BoxError> {
-    let (mut client, path) =
-        (Grpc::new(channel.clone()), format!("/machine.MachineService/{method}"));
+    let mut client = Grpc::new(channel.clone());
+    let path = format!("/machine.MachineService/{method}");
     client.ready().await?;
-    let (request, codec) = (Request::new(request), ProstCodec::default());
+    let request = Request::new(request);
+    let codec = ProstCodec::default();
     Ok(client.server_streaming(request, path.parse()?, codec).await?.into_inner())
 }
 

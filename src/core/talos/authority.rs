@@ -52,10 +52,12 @@ impl Authority {
     }
 
     fn issue(&self, key: &impl PublicKeyData, lifetime: Duration) -> Result<String, Error> {
-        let (mut params, now) = (CertificateParams::default(), OffsetDateTime::now_utc());
+        let mut params = CertificateParams::default();
+        let now = OffsetDateTime::now_utc();
         params.distinguished_name = DistinguishedName::new();
         params.distinguished_name.push(DnType::OrganizationName, ROLE);
-        (params.not_before, params.not_after) = (now - MAX_CLOCK_SKEW, now + lifetime);
+        params.not_before = now - MAX_CLOCK_SKEW;
+        params.not_after = now + lifetime;
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
         let signed = params.signed_by(key, &self.issuer);

@@ -38,7 +38,8 @@ impl Source {
         if let Some(directory) = places.directory.filter(|_| histories.is_empty()) {
             histories = Histories::read(id, &directory.list()?);
         }
-        let (mut voters, mut faults) = (Vec::new(), Vec::new());
+        let mut voters = Vec::new();
+        let mut faults = Vec::new();
         for probe in join_all(addresses.iter().map(|address| api.probe(address))).await {
             probe.map_or_else(|why| faults.push(why), |voter| voters.push(voter));
         }

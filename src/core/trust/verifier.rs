@@ -34,7 +34,8 @@ impl Server<'_> {
         roots: &RootCertStore,
         name: Option<&ServerName<'_>>,
     ) -> Result<(), Error> {
-        let (leaf, all) = (ParsedCertificate::try_from(self.leaf)?, self.algorithms.all);
+        let leaf = ParsedCertificate::try_from(self.leaf)?;
+        let all = self.algorithms.all;
         verify_server_cert_signed_by_trust_anchor(&leaf, roots, self.intermediates, self.now, all)?;
         verify_server_name(&leaf, name.unwrap_or(self.dialed))
     }

@@ -37,9 +37,12 @@ pub fn until(at_ms: i64, now_ms: i64) -> String {
 /// Formats a size in binary units.
 pub fn size(bytes: u64) -> String {
     const UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
-    let (mut whole, mut rest, mut unit) = (bytes, 0, 0);
+    let mut whole = bytes;
+    let mut rest = 0;
+    let mut unit = 0;
     while whole >= 1024 && unit + 1 < UNITS.len() {
-        (whole, rest) = (whole / 1024, whole % 1024);
+        rest = whole % 1024;
+        whole = whole / 1024;
         unit += 1;
     }
     match rest * 10 / 1024 {

@@ -24,7 +24,8 @@ impl<T: Into<String>> From<T> for Cell {
 pub(crate) fn clusters(fleet: &Fleet) -> Table {
     let now = fleet.seen_at;
     let row = |cluster: &Cluster| {
-        let (bytes, drift) = (cluster.database_bytes, cluster.drift.len());
+        let bytes = cluster.database_bytes;
+        let drift = cluster.drift.len();
         let database =
             (bytes > 0).then(|| format!("{} ({}%)", size(bytes), cluster.used_percent()));
         let is_observed = cluster.members.iter().any(|member| member.role != "unknown");

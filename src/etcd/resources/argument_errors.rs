@@ -160,7 +160,9 @@ impl Function for ArgumentErrors {
             if arguments.iter().any(Value::is_unknown) {
                 return Ok(Value::string(""));
             }
-            let (values, blocks, mut errors) = (object(0)?, object(1)?, Vec::new());
+            let values = object(0)?;
+            let blocks = object(1)?;
+            let mut errors = Vec::new();
             for (name, value) in values.iter().filter(|(_, value)| !value.is_null()) {
                 let Some(entry) = blocks.get(name) else { continue };
                 let unknown =

@@ -35,7 +35,8 @@ async fn service(config: &Config, arn: &str) -> Result<Kms, Diagnostics> {
 }
 
 async fn create(change: &Change<Config>) -> Result<Outcome<Config>, Diagnostics> {
-    let (key, service) = (change.planned.key(), service(&change.planned, "").await?);
+    let key = change.planned.key();
+    let service = service(&change.planned, "").await?;
     let arn = service.create_key(&key).await.map_err(|error| {
         let mut diagnostics = failed("Cannot create the backup key", &error);
         if error.kind == store::ErrorKind::Exists {
@@ -57,7 +58,8 @@ async fn create(change: &Change<Config>) -> Result<Outcome<Config>, Diagnostics>
 async fn update(change: &Change<Config>) -> Result<Outcome<Config>, Diagnostics> {
     let arn = change.prior.arn.or_default();
     let service = service(&change.prior, &arn).await?;
-    let (prior, key) = (change.prior.key(), change.planned.key());
+    let prior = change.prior.key();
+    let key = change.planned.key();
     let updated = service.update_key(&prior, &key, &arn).await;
     updated.map_err(|error| failed("Cannot update the backup key", &error))?;
     Ok(Outcome::new(change.planned.clone(), Vec::new(), Diagnostics::new()))
@@ -69,7 +71,8 @@ async fn delete(current: &Current<Config>) -> Result<Diagnostics, Diagnostics> {
     if refused.has_errors() {
         return Err(refused);
     }
-    let (key, arn) = (state.key(), state.arn.or_default());
+    let key = state.key();
+    let arn = state.arn.or_default();
     let dropped = service(state, &arn).await?.delete_key(&key, &arn).await;
     dropped.map_err(|error| failed("Cannot delete the backup key", &error))?;
     let mut diagnostics = Diagnostics::new();

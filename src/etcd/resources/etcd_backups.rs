@@ -173,7 +173,8 @@ async fn find(config: &Config) -> Result<Config, Diagnostic> {
         Some(_) => catalogue.windows().iter().rev().map(recovery_window).collect(),
         None => Attr::Null,
     };
-    let (completed, rehearsed) = (catalogue.backups(), catalogue.restore_tests());
+    let completed = catalogue.backups();
+    let rehearsed = catalogue.restore_tests();
     let described =
         completed.iter().take(MAX_MANIFESTS).map(|(name, _)| describe(&bucket, &folder, name));
     let described = join_all(described).await;

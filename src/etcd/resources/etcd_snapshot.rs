@@ -109,7 +109,8 @@ impl EtcdSnapshot {
 
     async fn take(&self, change: &Change<Config>) -> Result<Outcome<Config>, Diagnostics> {
         let context = ready(&self.0.get())?;
-        let (mut state, storage) = (change.planned.clone(), &change.config.storage);
+        let mut state = change.planned.clone();
+        let storage = &change.config.storage;
         storage.missing_secrets().require()?;
         let mut to = Place::read(&change.config)?;
         let encryption = match &mut to {
@@ -136,8 +137,10 @@ impl EtcdSnapshot {
                 snapshot::take_on_host(&hosts, handle, &node, encryption, compression).await
             }
             Place::Other(to) => {
-                let (credentials, for_kms) = (storage.bucket_key(), kms::credentials(storage));
-                let (credentials, for_kms) = (credentials.as_ref(), for_kms.as_ref());
+                let for_kms = kms::credentials(storage);
+                let credentials = storage.bucket_key();
+                let credentials = credentials.as_ref();
+                let for_kms = for_kms.as_ref();
                 snapshot::take(&hosts, handle, &to, credentials, for_kms, SNAPSHOT_NAME).await
             }
         };
@@ -189,7 +192,8 @@ impl Place {
 }
 
 fn facts(taken: &Taken) -> Facts {
-    let (name, manifest) = (&taken.written.name, &taken.written.manifest);
+    let name = &taken.written.name;
+    let manifest = &taken.written.manifest;
     Facts {
         path: name.snapshot().into(),
         location: taken.location.clone().into(),
@@ -276,7 +280,8 @@ impl Resource<Config> for EtcdSnapshot {
 
     fn plan(&self, change: Change<Config>) -> BoxFuture<'_, Plan<Config>> {
         Box::pin(async move {
-            let (mut planned, accepted) = (change.planned, change.prior.storage.near_misses());
+            let mut planned = change.planned;
+            let accepted = change.prior.storage.near_misses();
             let mut diagnostics = planned.storage.near_misses().errors_since(&accepted);
             if is_due(&change.prior, &planned) {
                 diagnostics.extend(passphrase::check(&change.config.storage));

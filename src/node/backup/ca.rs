@@ -27,7 +27,8 @@ pub(super) async fn attempt(
     is_forced: bool,
     ca_directory: &str,
 ) -> Result<Done, Failed> {
-    let (started, taken_ms) = (Instant::now(), clock::now_ms());
+    let started = Instant::now();
+    let taken_ms = clock::now_ms();
     let place = root.checked_path(ca_directory)?;
     // A lost CA is restored from the newest backup, so never back up a CA that cannot sign.
     let packed = tokio::task::spawn_blocking(move || {

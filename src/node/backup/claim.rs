@@ -101,7 +101,8 @@ async fn claim(
             }
             return Ok(if is_exclusive { Turn::Ours(claim) } else { Turn::Unclaimed });
         }
-        let (since, mut pause) = (Instant::now(), FIRST_POLL_INTERVAL);
+        let since = Instant::now();
+        let mut pause = FIRST_POLL_INTERVAL;
         while since.elapsed() < limit {
             sleep(pause).await;
             pause = POLL_INTERVAL;

@@ -110,7 +110,8 @@ async fn continue_chain(
     is_forced: bool,
     progress: &mut Progress,
 ) -> Result<Entry, Failed> {
-    let (place, name) = (root.clone(), format!("deltas/{}", job.name));
+    let place = root.clone();
+    let name = format!("deltas/{}", job.name);
     let taken = spawn_blocking(move || lock::take(&place, &name, "deltas", LIMIT)).await;
     let _lock = taken.map_err(|error| Failed::internal("deltas", error))??;
     let gap = match save_in_time(root, job, secrets, bucket, &[]).await? {
@@ -146,9 +147,11 @@ async fn start_chain(
     secrets: &Secrets,
     bucket: &Bucket,
 ) -> Result<Entry, Failed> {
-    let (started_ms, mut is_forced) = (clock::now_ms(), false);
+    let started_ms = clock::now_ms();
+    let mut is_forced = false;
     loop {
-        let (source, mut spool) = (source::find(root, &source::request(job)).await?, Vec::new());
+        let source = source::find(root, &source::request(job)).await?;
+        let mut spool = Vec::new();
         // It also fails if only its restore test does.
         let mut backup = Box::pin(take_snapshot(job.name.as_str(), is_forced));
         let backed_up = tokio::select! {

@@ -27,7 +27,8 @@ fn parse(schedule: &str) -> Result<Name, Failed> {
 
 /// Does what `etcd-node backup NAME --now` does. Blocks.
 pub(crate) fn run_now(root: &Root, schedule: &str) -> Result<RunBackupScheduleResponse, Failed> {
-    let (name, started_ms) = (parse(schedule)?, clock::now_ms());
+    let name = parse(schedule)?;
+    let started_ms = clock::now_ms();
     let result = Handle::current().block_on(Box::pin(run(schedule, true)));
     let mut record = job::load_record(root, &name);
     if record.failures > 0 || record.verified_ms < started_ms {
@@ -64,7 +65,8 @@ pub(crate) async fn list(
         Failed::new(Kind::NotFound, "", message)
     })?;
     let catalogue = catalogue.map_err(store_failure)?;
-    let (mut backups, tests) = (catalogue.backups().to_vec(), catalogue.restore_tests());
+    let mut backups = catalogue.backups().to_vec();
+    let tests = catalogue.restore_tests();
     backups.retain(|(name, _)| {
         emptied_cluster(&name.cluster_id).unwrap_or_else(|| name.history().id) == job.history().id
     });

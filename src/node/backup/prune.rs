@@ -57,7 +57,8 @@ async fn deltas(
         return Ok((BTreeSet::new(), 0));
     };
     let oldest_s = clock::now_ms() / 1000 - i64::from(settings.days) * 86_400;
-    let (series, delta_folder) = (delta::series(chain::owner(job)), chain::folder(job));
+    let series = delta::series(chain::owner(job));
+    let delta_folder = chain::folder(job);
     let decide = |deltas: &[Listed], snapshots: &[Listed]| {
         let catalogue = Catalogue::new(snapshots.to_vec(), None);
         expiry(&chain::in_series(job, deltas), chain::owner(job), catalogue.snapshots(), oldest_s)

@@ -177,9 +177,11 @@ fn prepare(place: &Path, size: u64) -> Result<(), Failed> {
     let _ = fs::remove_dir_all(place);
     let created = fs::DirBuilder::new().recursive(true).mode(0o700).create(place);
     created.map_err(|error| Failed::io("creating", place, &error))?;
-    let (needed, free) = (size * COPIES + WAL_BYTES, disk_space::free_bytes(place));
+    let needed = size * COPIES + WAL_BYTES;
+    let free = disk_space::free_bytes(place);
     if free / 2 < needed {
-        let (needed, free) = (needed >> 20, free >> 20);
+        let needed = needed >> 20;
+        let free = free >> 20;
         let message = format!(
             "the restore test needs {needed} MiB, but may use at most half of the {free} MiB that \
              are free"
@@ -331,18 +333,16 @@ impl RestoreTest<'_> {
         let peer = format!("https://127.0.0.1:{peer}");
         let data = self.place.join("data");
         let path = |path: &Path| path.display().to_string();
-        let (etcdutl, words) = (
-            format!("{binaries}/etcdutl"),
-            [
-                "snapshot".to_owned(),
-                "restore".to_owned(),
-                path(&self.snapshot()),
-                format!("--data-dir={}", path(&data)),
-                "--name=rehearsal".to_owned(),
-                format!("--initial-cluster=rehearsal={peer}"),
-                format!("--initial-advertise-peer-urls={peer}"),
-            ],
-        );
+        let etcdutl = format!("{binaries}/etcdutl");
+        let words = [
+            "snapshot".to_owned(),
+            "restore".to_owned(),
+            path(&self.snapshot()),
+            format!("--data-dir={}", path(&data)),
+            "--name=rehearsal".to_owned(),
+            format!("--initial-cluster=rehearsal={peer}"),
+            format!("--initial-advertise-peer-urls={peer}"),
+        ];
         let words = [words.as_slice(), flags].concat();
         let restored = spawn_blocking(move || {
             let words: Vec<&str> = words.iter().map(String::as_str).collect();
@@ -397,7 +397,8 @@ impl RestoreTest<'_> {
 
 /// Verifies the restored member's revision and key count against the manifest.
 fn compare(fact: &EtcdFact, keys: Option<i64>, manifest: &Manifest) -> Result<String, Failed> {
-    let (found, expected) = (fact.revision, manifest.revision_at_least);
+    let found = fact.revision;
+    let expected = manifest.revision_at_least;
     if found < expected {
         let message =
             format!("the restored data has revision {found}, but the manifest records {expected}");
@@ -418,7 +419,8 @@ fn compare(fact: &EtcdFact, keys: Option<i64>, manifest: &Manifest) -> Result<St
 fn write(content: &mut impl Read, place: &Path) -> io::Result<Checked> {
     let mut options = fs::OpenOptions::new();
     let mut file = options.write(true).create_new(true).mode(0o600).open(place)?;
-    let (mut checked, mut chunk) = (Checked::default(), vec![0; CHUNK_BYTES]);
+    let mut checked = Checked::default();
+    let mut chunk = vec![0; CHUNK_BYTES];
     loop {
         let count = content.read(&mut chunk)?;
         if count == 0 {
@@ -432,7 +434,8 @@ fn write(content: &mut impl Read, place: &Path) -> io::Result<Checked> {
 /// Two free ports, and listeners that keep other processes from taking them during the restore.
 fn reserve_ports() -> io::Result<([u16; 2], [TcpListener; 2])> {
     let listen = || TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
-    let (one, other) = (listen()?, listen()?);
+    let one = listen()?;
+    let other = listen()?;
     Ok(([one.local_addr()?.port(), other.local_addr()?.port()], [one, other]))
 }
 

@@ -34,7 +34,8 @@ pub(super) async fn await_turn(
     if job.order == 0 {
         return Ok(None);
     }
-    let (patience, now_s) = (STAGGER * job.order.min(MAX_STAGGERS), || clock::now_ms() / 1000);
+    let patience = STAGGER * job.order.min(MAX_STAGGERS);
+    let now_s = || clock::now_ms() / 1000;
     let start_s =
         now_s() / i64::from(settings.interval_s.max(1)) * i64::from(settings.interval_s.max(1));
     sleep(patience).await;

@@ -86,7 +86,8 @@ pub(super) fn add_warning(root: &Root, job: &Job, (part, text): Warning) {
 /// Records that the marker at this location has stopped the uploads.
 pub(super) fn superseded(root: &Root, job: &Job, marker: &str, why: &str) {
     let before = job::load_record(root, &job.name);
-    let (superseded_by, error) = (marker.to_owned(), why.to_owned());
+    let superseded_by = marker.to_owned();
+    let error = why.to_owned();
     write(
         root,
         job,

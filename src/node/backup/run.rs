@@ -218,7 +218,8 @@ async fn rehearse_now(root: &Root, job: &Job, secrets: &Secrets) -> Result<Strin
 
 /// Serializes the runs of a schedule on this host.
 async fn lock_schedule(root: &Root, name: &Name) -> Result<lock::Lock, Failed> {
-    let (root, lock) = (root.clone(), format!("backup/{name}"));
+    let root = root.clone();
+    let lock = format!("backup/{name}");
     let taken = tokio::task::spawn_blocking(move || lock::take(&root, &lock, "backup", BASE));
     taken.await.map_err(|error| Failed::internal("backup", error))?
 }
@@ -263,7 +264,8 @@ async fn attempt(
     let must_verify_settings = job::must_verify_settings(root, job);
     // The timeline of the deltas depends on the settings, which the copy may lose.
     let configured = job;
-    let (mut warnings, mut job) = (source.warnings(), job.clone());
+    let mut warnings = source.warnings();
+    let mut job = job.clone();
     if let Err(failed) = check_directory(root, &job, size) {
         if bucket.is_none() {
             return Err(failed);

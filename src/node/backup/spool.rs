@@ -31,7 +31,8 @@ pub(super) struct Spooled {
 
 impl Spooled {
     pub(super) async fn send(&self, chunks: mpsc::Sender<Vec<u8>>) -> Result<(), Failed> {
-        let (mut chunk, mut offset) = (vec![0; 64 << 10], 0);
+        let mut chunk = vec![0; 64 << 10];
+        let mut offset = 0;
         while let count @ 1.. =
             self.file.read_at(&mut chunk, offset).map_err(|error| failed(&error))?
         {

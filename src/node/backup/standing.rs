@@ -81,7 +81,8 @@ fn is_applying(root: &Root, job: &Job) -> bool {
 }
 
 fn ca_marker(root: &Root, job: &Job) -> Result<CaMarker, Failed> {
-    let (owner, place) = (owner(job), root.at(&job_file(&job.name)));
+    let owner = owner(job);
+    let place = root.at(&job_file(&job.name));
     let id = Ledger::current(root)?.owners.get(&owner).map(|entry| entry.id.clone());
     let id =
         id.ok_or_else(|| Failed::invalid(&owner, format!("the ledger does not list {owner}")))?;
@@ -97,11 +98,13 @@ async fn fence(root: &Root, job: &Job, secrets: &Secrets) -> Result<Option<Strin
         return Ok(None);
     };
     let list = async |prefix: String| bucket.list(&prefix).await.map_err(store_failure);
-    let (mut folder, history) = (job.folder(), job.history());
+    let mut folder = job.folder();
+    let history = job.history();
     let (fence, own) = if job.ca_directory.is_some() {
         folder += &CaMarker::prefix(job);
         // In this order, an apply that ends meanwhile cannot supersede its own hosts.
-        let (listed, own) = (list(folder.clone()).await?, ca_marker(root, job)?);
+        let listed = list(folder.clone()).await?;
+        let own = ca_marker(root, job)?;
         (own.fence(&listed, is_applying(root, job)), own.name())
     } else {
         (history.fence(&list(folder.clone() + &history.marker_prefix()).await?), history.marker())

@@ -21,7 +21,8 @@ const WAL_RESERVE_BYTES: u64 = 384 << 20;
 /// Whether a recorded backup still exists. A user may have emptied the store.
 pub(super) async fn has(bucket: Option<&Bucket>, job: &Job, object: &str) -> Result<bool, Failed> {
     let Some(bucket) = bucket else { return Ok(Path::new(object).exists()) };
-    let (start, folder) = (format!("s3://{}/", bucket.name()), job.folder());
+    let start = format!("s3://{}/", bucket.name());
+    let folder = job.folder();
     let found = bucket.list(object.strip_prefix(&start).unwrap_or(&folder)).await;
     Ok(!found.map_err(store_failure)?.is_empty())
 }
@@ -53,7 +54,8 @@ pub(super) fn check_directory(root: &Root, job: &Job, size: u64) -> Result<(), F
         return Ok(());
     };
     check_mounted(root, directory)?;
-    let (needed, free) = (required_bytes(size), disk_space::free_bytes(&root.at(directory)));
+    let needed = required_bytes(size);
+    let free = disk_space::free_bytes(&root.at(directory));
     if free >= needed {
         return Ok(());
     }

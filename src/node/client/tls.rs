@@ -37,7 +37,8 @@ pub(super) fn config(root: &Root, query: &EtcdQuery) -> Result<Option<ClientConf
     if query.ca_path.is_empty() {
         return Ok(None);
     }
-    let (client, identity) = (client(root, query)?, SingleCertAndKey::from(identity(root, query)?));
+    let client = client(root, query)?;
+    let identity = SingleCertAndKey::from(identity(root, query)?);
     Ok(Some(client.with_client_cert_resolver(Arc::new(identity))))
 }
 

@@ -29,7 +29,8 @@ pub(super) async fn open(root: &Root, query: &EtcdQuery) -> Result<Channel, Fail
         return Box::pin(direct.connect()).await.map_err(unconnected);
     };
     config.alpn_protocols = vec![b"h2".to_vec()];
-    let (connector, name) = (TlsConnector::from(Arc::new(config)), tls::server_name(query)?);
+    let connector = TlsConnector::from(Arc::new(config));
+    let name = tls::server_name(query)?;
     let uri = direct.uri().clone();
     // tonic takes no TLS configuration of rustls, and would add its own to an https URL.
     let plain = endpoint(query.endpoint.replacen("https:", "http:", 1))?.origin(uri.clone());

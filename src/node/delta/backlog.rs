@@ -53,7 +53,8 @@ impl Backlog {
             return Ok(Self::Gap(Gap::Compacted(compacted)));
         }
         // The member may reuse pages meanwhile. Consecutive revisions show that none was missed.
-        let (mut oldest, mut bytes) = (None, 0);
+        let mut oldest = None;
+        let mut bytes = 0;
         database.visit_backwards(KEYS, |key, record| {
             let revision = revision_of(key);
             let is_next =

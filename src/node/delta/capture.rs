@@ -161,7 +161,8 @@ impl Capture<'_> {
         };
         let mut watcher = self.client.watch_client().max_decoding_message_size(limit);
         let mut stream = watcher.watch("", Some(options)).await?;
-        let (revisions, mut is_ending) = (self.unsaved..=self.to, false);
+        let revisions = self.unsaved..=self.to;
+        let mut is_ending = false;
         loop {
             let response = match timeout(IDLE_TIMEOUT, stream.message()).await {
                 Ok(response) => response?.ok_or_else(|| interrupted("the member closed it"))?,
@@ -222,7 +223,8 @@ impl Capture<'_> {
         let revision = revision(event);
         let is_next = (self.reached..=self.reached + 1).contains(&revision);
         let pair = event.kv().filter(|_| is_next).ok_or(Gap::Skipped(self.reached + 1))?;
-        (self.reached, self.unsaved) = (revision, revision + 1);
+        self.reached = revision;
+        self.unsaved = revision + 1;
         let key = Key::new(pair.key());
         let line = match event.event_type() {
             EventType::Delete => Line::Delete { revision, key },

@@ -117,7 +117,8 @@ pub(crate) fn check_not_unmanaged_data(
 /// it, and only root may write to it. Any other user with write access could run code as root, or
 /// obtain other users' keys and data.
 pub(crate) fn secure_preexisting(path: &Path, found: &Metadata) -> Result<Outcome, Failed> {
-    let (root, before) = (record::root_ids(), found.mode() & 0o7777);
+    let root = record::root_ids();
+    let before = found.mode() & 0o7777;
     let others = if found.gid() == root.gid { 0o002 } else { 0o022 };
     let mode = before & !others;
     let mode = if mode & 0o001 == 0 { mode | 0o111 } else { mode };

@@ -10,8 +10,8 @@ pub(crate) fn check_mounted(root: &Root, path: &str) -> Result<(), Failed> {
     let read = |file| root.read_text(file).unwrap_or_default();
     // In a timer's sandbox, each writable directory is a mount point of its own.
     let of_host = Some(read("/proc/1/mounts")).filter(|table| !table.is_empty());
-    let (configured, mounted) =
-        (read("/etc/fstab"), of_host.unwrap_or_else(|| read("/proc/self/mounts")));
+    let configured = read("/etc/fstab");
+    let mounted = of_host.unwrap_or_else(|| read("/proc/self/mounts"));
     // The kernel lists a mount point with its symlinks resolved.
     let resolved = |path: &Path| {
         let path = root.at(&path.to_string_lossy());

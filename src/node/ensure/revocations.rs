@@ -31,7 +31,8 @@ pub(super) fn expand(root: &Root, item: &Revocations) -> Result<Vec<Item>, Faile
         content.map(|content| content.bytes).unwrap_or_default()
     };
     let list = revocation::list_path(&cluster);
-    let (copy, crl) = (revocation::copy_path(&cluster), revocation::crl_path(&cluster));
+    let copy = revocation::copy_path(&cluster);
+    let crl = revocation::crl_path(&cluster);
     let present = [read(&copy), read(&crl)];
     let mut serials = revocation::parse(&String::from_utf8_lossy(&read(&list)));
     serials.extend(present.iter().filter_map(|der| revoked(der)).flatten());

@@ -35,7 +35,8 @@ pub(super) fn install(root: &Root, ledger: &mut Ledger) -> Result<Outcome, Faile
     if Ledger::lost_file(root).is_some() {
         ledger.save(root)?;
     }
-    let (mut gauges, version) = (Gauges::default(), version(root));
+    let mut gauges = Gauges::default();
+    let version = version(root);
     let labels = [("version", version.as_deref().unwrap_or(record::VERSION))];
     gauges.add(("etcd_node_info", "The version of the helper that timers run."), &labels, 1);
     record::write_metrics(root, HELPER_FILE, &gauges)?;

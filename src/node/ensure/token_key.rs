@@ -41,7 +41,8 @@ pub(crate) fn seal(
     root: &Root,
     request: &SealTokenKeyRequest,
 ) -> Result<SealTokenKeyResponse, Failed> {
-    let (owner, path) = (&request.owner, &request.path);
+    let owner = &request.owner;
+    let path = &request.path;
     let is_own = Ledger::load(root)?.ownership(path, owner) == Ownership::Own;
     if !is_own || !path.ends_with(TOKEN_KEY_SUFFIX) {
         let message = format!("{path} is not the token key of {owner}");

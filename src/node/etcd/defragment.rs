@@ -49,7 +49,8 @@ async fn attempt(root: &Root, placed: &Placed) -> Result<String, String> {
         return Ok(why);
     }
     // An apply holds this lock on all hosts of the cluster.
-    let (at, name) = (root.clone(), member::owner(&placed.cluster));
+    let at = root.clone();
+    let name = member::owner(&placed.cluster);
     let taken = spawn_blocking(move || lock::take(&at, &name, "defragmentation", Duration::ZERO));
     let _lock = match taken.await.map_err(|error| error.to_string())? {
         Ok(lock) => lock,
@@ -82,7 +83,8 @@ fn skip_reason(fact: &EtcdFact) -> Option<String> {
     if let Err(why) = spare::check_local(fact) {
         return Some(format!("postponed: {why}"));
     }
-    let (size, used) = (fact.database_size_bytes, fact.database_size_in_use_bytes);
+    let size = fact.database_size_bytes;
+    let used = fact.database_size_in_use_bytes;
     let free = size - used;
     let is_worth_it = free >= MIN_FREE_BYTES && free >= size / MIN_FREE_DIVISOR;
     (!is_worth_it)

@@ -50,7 +50,8 @@ pub(crate) async fn read(
 }
 
 pub(crate) async fn change(root: &Root, request: &ChangeRbacRequest) -> Result<(), Failed> {
-    let (user, role) = (request.user.as_str(), request.role.as_str());
+    let user = request.user.as_str();
+    let role = request.role.as_str();
     if user == ROOT_USER || (role == ROOT_USER && user.is_empty()) {
         return Err(Failed::invalid(
             ROOT_USER,

@@ -151,7 +151,8 @@ pub(crate) async fn keep(
 ) -> Result<StageSnapshotResponse, Failed> {
     let source = backup::find(root, &request.source.unwrap_or_default()).await?;
     let (sender, chunks) = install::channel();
-    let (place, header) = (root.clone(), request.header.unwrap_or_default());
+    let place = root.clone();
+    let header = request.header.unwrap_or_default();
     let staging = tokio::task::spawn_blocking(move || {
         let staged = receive(&place, &header, chunks, &operator, Durability::Synced)?;
         delete_previous(&place, &header, &request.former, &operator)?;
@@ -232,9 +233,11 @@ fn check(header: &StageHeader, content: Option<Checked>, snapshot: &File) -> Res
 /// Checks the space while the members are still running. etcdutl writes a copy of the database and
 /// one WAL segment.
 pub(super) fn check_space(root: &Root, header: &StageHeader, size: u64) -> Result<(), Failed> {
-    let (needed, free) = (size + WAL_BYTES, disk_space::free_bytes(&root.at(&header.data_path)));
+    let needed = size + WAL_BYTES;
+    let free = disk_space::free_bytes(&root.at(&header.data_path));
     if free < needed {
-        let (needed, free) = (needed >> 20, free >> 20);
+        let needed = needed >> 20;
+        let free = free >> 20;
         let message = format!(
             "the restored data needs {needed} MiB in {}, but only {free} MiB are free",
             header.data_path

@@ -139,8 +139,8 @@ impl<'a> NewData<'a> {
     fn retrieve(&self, root: &Root) -> Result<(), Failed> {
         for (kept, path) in self.request.prepared_in.iter().zip([&self.unfinished, &self.wal]) {
             let (parent, name) = path.rsplit_once('/').unwrap_or_default();
-            let (kept, parent) =
-                (Tree::open(&root.checked_path(kept)?)?, Tree::open(Path::new(parent))?);
+            let kept = Tree::open(&root.checked_path(kept)?)?;
+            let parent = Tree::open(Path::new(parent))?;
             kept.private(name)?.give_to(self.ids)?;
             let moved = kept.move_entry(name.as_ref(), &parent, name.as_ref());
             moved.map_err(|error| {

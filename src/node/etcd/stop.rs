@@ -38,7 +38,8 @@ async fn hand_over(root: &Root, configuration: &str) -> Option<()> {
     let status = client.status().await.ok().filter(|status| {
         status.leader() != 0 && formats::etcd::member::survives_a_crash(status.version())
     })?;
-    let (leader, index) = (status.leader(), status.raft_index());
+    let leader = status.leader();
+    let index = status.raft_index();
     if status.header()?.member_id() != leader {
         return Some(());
     }

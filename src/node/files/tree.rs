@@ -273,7 +273,8 @@ impl Tree {
                 return Ok(());
             }
             changed = true;
-            let (user, group) = (Uid::from_raw(ids.uid), Gid::from_raw(ids.gid));
+            let user = Uid::from_raw(ids.uid);
+            let group = Gid::from_raw(ids.gid);
             let flags = flags::EMPTY_PATH;
             chownat(&entry.held, ITSELF, Some(user), Some(group), flags)
                 .map_err(|error| Failed::io("changing the owner of", &entry.path, &error.into()))
@@ -444,7 +445,8 @@ fn untrusted_link(path: &Path) -> Failed {
 }
 
 fn link_error(path: &Path, target: &Path) -> Failed {
-    let (shown, target) = (path.display(), target.display());
+    let shown = path.display();
+    let target = target.display();
     let message = format!("{shown} is a symbolic link to {target}, which is not followed");
     Failed::new(Kind::Conflict, shown.to_string(), message).hint(format!(
         "Run `rm {shown}` on this host, and try again. The contents of {target} are not affected."

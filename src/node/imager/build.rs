@@ -94,7 +94,8 @@ fn check_space(root: &Root) -> Result<(), Failed> {
     if free >= SPACE_BYTES {
         return Ok(());
     }
-    let (free, needed) = (free >> 20, SPACE_BYTES >> 20);
+    let free = free >> 20;
+    let needed = SPACE_BYTES >> 20;
     let shown = directory.display();
     Err(Failed::new(
         Kind::DiskFull,

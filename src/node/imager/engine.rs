@@ -363,7 +363,8 @@ impl Engine {
         let mut mount = |value: String| words.extend(["-v".to_owned(), value]);
         mount(format!("{}:/out", workspace.directory.display()));
         for layout in &spec.layouts {
-            let (path, name) = (layout.path.display(), &layout.name);
+            let path = layout.path.display();
+            let name = &layout.name;
             mount(format!("{path}:/layouts/{name}:ro"));
         }
         if spec.privileged {

@@ -39,7 +39,8 @@ impl Workspace {
         // Removing the last owner deletes the state directory, after checking for builds under this
         // lock.
         let _host = lock::host(root, operator)?;
-        let (home, builds) = (root.at(ledger::HOME), root.at(BUILDS));
+        let home = root.at(ledger::HOME);
+        let builds = root.at(BUILDS);
         let directory = builds.join(&name);
         fs::create_dir_all(home)
             .and_then(|()| {

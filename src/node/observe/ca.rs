@@ -34,7 +34,8 @@ pub(super) async fn fact(root: &Root, query: &CaQuery) -> Result<CaFact, Failed>
     };
     // Looking up the user may block on the host's name service.
     let access = tokio::task::spawn_blocking({
-        let (root, directory) = (root.clone(), directory.clone());
+        let root = root.clone();
+        let directory = directory.clone();
         move || (ca::exposed(&root, &directory), ca::unreadable(&root, &directory))
     });
     (fact.exposed, fact.closed) = access.await.map_err(|error| {
@@ -79,7 +80,8 @@ async fn previous(root: &Root, unit: &str) -> Result<Option<PreviousCa>, Failed>
     if unit.is_empty() {
         return Ok(None);
     }
-    let (root, name) = (root.clone(), unit.to_owned());
+    let root = root.clone();
+    let name = unit.to_owned();
     let read = tokio::task::spawn_blocking(move || ca::previous_fact(&root, &name));
     let fact = read.await.map_err(|error| Failed::internal(unit, error))?;
     Ok(Some(fact))

@@ -109,7 +109,9 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
     fact.storage_version.clone_from(&version.storage);
     let client = connection.client().await;
     let mut client = client.map_err(|failed| failed.0.message)?;
-    let (mut lister, mut reader, mut hasher) = (client.clone(), client.clone(), client.clone());
+    let mut lister = client.clone();
+    let mut reader = client.clone();
+    let mut hasher = client.clone();
     let options = GetOptions::new().with_limit(1).with_count_only();
     let read = reader.get(PROBE_KEY, Some(options));
     let ((status, alarms), members, read, hash) = tokio::join!(
@@ -176,7 +178,8 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
 
 /// See [`formats::etcd::divergence`]. A change of the leader, or a restart in between, gives none.
 fn position(first: &StatusResponse, second: &StatusResponse) -> Option<LogPosition> {
-    let (first_index, last_index) = (first.raft_applied_index(), second.raft_index());
+    let first_index = first.raft_applied_index();
+    let last_index = second.raft_index();
     let is_steady = first.leader() == second.leader() && (1..=last_index).contains(&first_index);
     is_steady.then_some(LogPosition {
         revision: second.header()?.revision(),

@@ -65,9 +65,12 @@ pub(crate) async fn observe(
         move || (host::fact(&root), ensure::describe_timer_helper(&root).unwrap_or_default())
     });
     let units = task::spawn_blocking({
-        let (names, reasons) = (request.units.clone(), request.reasons.clone());
-        let (root, listeners) = (root.clone(), request.listeners.clone());
-        let (ledger, files) = (Arc::clone(&ledger), request.files.clone());
+        let names = request.units.clone();
+        let reasons = request.reasons.clone();
+        let root = root.clone();
+        let listeners = request.listeners.clone();
+        let ledger = Arc::clone(&ledger);
+        let files = request.files.clone();
         move || {
             let mut facts = unit::facts(&names)?;
             unit::explain(&mut facts, &reasons);
@@ -81,11 +84,13 @@ pub(crate) async fn observe(
         }
     });
     let local = task::spawn_blocking({
-        let (root, request) = (root.clone(), request.clone());
+        let root = root.clone();
+        let request = request.clone();
         move || local_facts(&root, &request, &ledger)
     });
     let firewall = task::spawn_blocking({
-        let (root, address) = (root.clone(), request.firewall_address.clone());
+        let root = root.clone();
+        let address = request.firewall_address.clone();
         move || firewall::fact(&root, &address)
     });
     let dials = dial::all(root, &request.dials);

@@ -30,7 +30,8 @@ fn client(root: &Root, query: &EtcdQuery) -> Option<reqwest::Client> {
         let file = bounded::read(&root.checked_path(path).ok()?).ok()?;
         String::from_utf8(file.bytes).ok()
     };
-    let (certificate, key) = (read(&query.certificate_path)?, read(&query.key_path)?);
+    let certificate = read(&query.certificate_path)?;
+    let key = read(&query.key_path)?;
     let identity = Some((certificate.as_str(), key.as_str()));
     ca::client(&read(&query.ca_path)?, identity, None).ok()
 }

@@ -24,7 +24,8 @@ use crate::{
 
 /// Running and stopped members, CA units, and the jobs of other tools.
 pub(super) fn all(root: &Root, ledger: &Ledger) -> Result<ObserveResponse, Failed> {
-    let (mut processes, enabled) = (processes(root), unit_file::enabled(root));
+    let mut processes = processes(root);
+    let enabled = unit_file::enabled(root);
     for process in &mut processes {
         process.is_enabled = enabled.contains(&process.unit);
         process.environment_files = unit_file::values(root, &process.unit, "EnvironmentFile");

@@ -34,12 +34,14 @@ pub(super) async fn endpoint(root: &Root, text: &str) -> Option<Vec<SocketAddr>>
         return Some(vec![address]);
     }
     let (name, port) = text.rsplit_once(':')?;
-    let (port, addresses) = (port.parse().ok()?, lookup(&getent(root)?, name).await?);
+    let port = port.parse().ok()?;
+    let addresses = lookup(&getent(root)?, name).await?;
     Some(addresses.into_iter().map(|address| SocketAddr::new(address, port)).collect())
 }
 
 async fn lookup(getent: &str, name: &str) -> Option<BTreeSet<IpAddr>> {
-    let (getent, name) = (getent.to_owned(), name.to_owned());
+    let getent = getent.to_owned();
+    let name = name.to_owned();
     let output = task::spawn_blocking(move || {
         command::run_with(&getent, &["ahosts", "--", &name], &[], TIMEOUT)
     });

@@ -159,7 +159,9 @@ fn common_name(name: &X509Name<'_>) -> String {
 
 /// The DNS names and IP addresses in a subjectAltName, and whether it has other entries.
 pub(crate) fn names_of(names: &[GeneralName<'_>]) -> (Vec<String>, Vec<String>, bool) {
-    let (mut dns, mut addresses, mut has_others) = (Vec::new(), Vec::new(), false);
+    let mut dns = Vec::new();
+    let mut addresses = Vec::new();
+    let mut has_others = false;
     for name in names {
         match name {
             GeneralName::DNSName(name) => dns.push((*name).to_owned()),

@@ -29,7 +29,8 @@ impl Node for Service {
         &self,
         request: Request<wire::ObserveRequest>,
     ) -> Answer<wire::ObserveResponse> {
-        let (root, request) = (self.root.clone(), request.into_inner());
+        let root = self.root.clone();
+        let request = request.into_inner();
         let task = tokio::spawn(async move { observe::observe(&root, request).await });
         Ok(Response::new(task.await.map_err(|error| panicked("Observe", error))??))
     }
@@ -350,7 +351,8 @@ impl Node for Service {
         &self,
         request: Request<wire::FindV2ContentRequest>,
     ) -> Answer<wire::FindV2ContentResponse> {
-        let (root, request) = (self.root.clone(), request.into_inner());
+        let root = self.root.clone();
+        let request = request.into_inner();
         let found = tokio::task::spawn_blocking(move || v2_store::find(&root, &request)).await;
         Ok(Response::new(found.map_err(|error| Failed::internal("FindV2Content", error))??))
     }
@@ -550,7 +552,8 @@ impl Node for Service {
         &self,
         request: Request<wire::ProbeEngineRequest>,
     ) -> Answer<wire::ProbeEngineResponse> {
-        let (root, request) = (self.root.clone(), request.into_inner());
+        let root = self.root.clone();
+        let request = request.into_inner();
         let task = tokio::task::spawn_blocking(move || imager::probe(&root, &request.engine));
         Ok(Response::new(task.await.map_err(|error| panicked("ProbeEngine", error))??))
     }

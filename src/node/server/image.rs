@@ -16,7 +16,8 @@ pub(super) fn build(
     let request = request.into_inner();
     let call = call.of("", &request.output);
     let (events, stream) = imager::Events::channel();
-    let (root, progress) = (service.root.clone(), events.clone());
+    let root = service.root.clone();
+    let progress = events.clone();
     let guard = service.in_flight().begin(&call.owner);
     let task = tokio::task::spawn_blocking(move || {
         let _guard = guard;

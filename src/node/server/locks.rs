@@ -12,7 +12,8 @@ use crate::{
 };
 
 pub(super) async fn lock(service: &Service, request: LockRequest) -> Result<bool, Failed> {
-    let (root, held) = (service.root.clone(), service.held_locks());
+    let root = service.root.clone();
+    let held = service.held_locks();
     let LockRequest { name, holder, wait_ms, token, steps } = request;
     let task = tokio::task::spawn_blocking(move || {
         for subject in &steps {
@@ -32,7 +33,9 @@ pub(super) async fn lock(service: &Service, request: LockRequest) -> Result<bool
 }
 
 pub(super) async fn unlock(service: &Service, request: UnlockRequest) -> Result<(), Failed> {
-    let (root, held, in_flight) = (service.root.clone(), service.held_locks(), service.in_flight());
+    let root = service.root.clone();
+    let held = service.held_locks();
+    let in_flight = service.in_flight();
     let UnlockRequest { name, token } = request;
     if in_flight.is_running(&name) {
         // The caller stopped waiting for a call that is still running. Keep the lock until it ends,

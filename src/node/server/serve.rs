@@ -66,7 +66,8 @@ async fn serve_connection(
     connection.write_all(line.as_bytes()).await?;
     connection.flush().await?;
     let mut closed = connection.closed();
-    let (in_flight, held_locks) = (service.in_flight(), service.held_locks());
+    let in_flight = service.in_flight();
+    let held_locks = service.held_locks();
     let incoming = tokio_stream::StreamExt::chain(
         tokio_stream::once(Ok::<_, io::Error>(connection)),
         tokio_stream::pending(),

@@ -45,7 +45,9 @@ impl Service {
         call: Call,
         work: impl FnOnce(&Root, &str) -> Result<T, Failed> + Send + 'static,
     ) -> Answer<T> {
-        let (root, guard, name) = (self.root.clone(), self.in_flight.begin(&call.owner), call.name);
+        let root = self.root.clone();
+        let guard = self.in_flight.begin(&call.owner);
+        let name = call.name;
         let task = tokio::task::spawn_blocking(move || {
             let _guard = guard;
             let result = work(&root, &call.operator);
@@ -77,7 +79,9 @@ impl Service {
     where
         F: Future<Output = Result<T, Failed>> + Send + 'static,
     {
-        let (root, guard, name) = (self.root.clone(), self.in_flight.begin(&call.owner), call.name);
+        let root = self.root.clone();
+        let guard = self.in_flight.begin(&call.owner);
+        let name = call.name;
         let task = tokio::spawn(async move {
             let _guard = guard;
             let result = work(root.clone(), call.operator.clone()).await;

@@ -106,7 +106,8 @@ impl Summary for EnsureResponse {
     fn summary(&self) -> Option<String> {
         let count =
             |expected: Outcome| self.outcomes().filter(|outcome| *outcome == expected).count();
-        let (added, updated) = (count(Outcome::Added), count(Outcome::Updated));
+        let added = count(Outcome::Added);
+        let updated = count(Outcome::Updated);
         (added + updated > 0).then(|| format!("{added} added, {updated} updated"))
     }
 }

@@ -52,7 +52,8 @@ pub(crate) fn exposed(root: &Root) -> Vec<(String, u32)> {
 }
 
 fn is_exposed(found: &Metadata, mode: u32) -> bool {
-    let (is, own) = (found.mode(), root_ids());
+    let is = found.mode();
+    let own = root_ids();
     // The sandbox of a timer lets root read everything, but not write or execute it.
     let needed = if found.is_dir() { 0o300 } else { mode & 0o100 };
     let others = if found.gid() == own.gid { 0o007 } else { 0o077 };

@@ -125,7 +125,8 @@ pub(crate) fn track(
 /// service. Any other user runs something else, such as a database, which could then read keys and
 /// data.
 fn check_dedicated(root: &Root, desired: &User, found: &Account) -> Result<(), Failed> {
-    let (name, expected) = (&desired.name, group_of(desired));
+    let name = &desired.name;
+    let expected = group_of(desired);
     if name.starts_with(expected) || group(root, expected) == Some(found.gid) {
         return Ok(());
     }

@@ -77,7 +77,8 @@ fn spawn(
             .stderr(Stdio::piped())
             .kill_on_drop(true)
             .spawn()?;
-        let (stdout, stderr) = (read(child.stdout.take()), read(child.stderr.take()));
+        let stdout = read(child.stdout.take());
+        let stderr = read(child.stderr.take());
         let (stdout, stderr) = tokio::try_join!(stdout, stderr)?;
         let status = child.wait().await?;
         io::Result::Ok(Output { status, stdout, stderr })

@@ -24,7 +24,8 @@ pub(crate) async fn accepts(url: &str) -> bool {
 
 async fn connect(url: &str) -> Option<TcpStream> {
     let url = Url::parse(url).ok()?;
-    let (host, port) = (url.host_str()?, url.port_or_known_default()?);
+    let host = url.host_str()?;
+    let port = url.port_or_known_default()?;
     let addresses = dns::lookup(host).await.ok()?;
     if addresses.is_empty() {
         return None;

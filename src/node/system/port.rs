@@ -66,7 +66,9 @@ fn address(text: &str) -> Option<SocketAddr> {
 pub(crate) fn listeners(table: &str) -> impl Iterator<Item = (SocketAddr, String)> {
     table.lines().skip(1).filter_map(|line| {
         let fields: Vec<&str> = line.split_whitespace().collect();
-        let (local, state, inode) = (fields.get(1)?, fields.get(3)?, fields.get(9)?);
+        let local = fields.get(1)?;
+        let state = fields.get(3)?;
+        let inode = fields.get(9)?;
         let local = address(local)?;
         (*state == LISTEN).then(|| (local, format!("socket:[{inode}]")))
     })

@@ -149,10 +149,8 @@ fn check_stop(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
     let Ok(data) = fs::symlink_metadata(root.at(from).join(MEMBER)) else {
         return Ok(());
     };
-    let (owner, user) = (
-        account::user_name(root, data.uid()),
-        unit::facts(std::slice::from_ref(unit))?.remove(0).runs_as,
-    );
+    let owner = account::user_name(root, data.uid());
+    let user = unit::facts(std::slice::from_ref(unit))?.remove(0).runs_as;
     if ["", "root", &owner].contains(&user.as_str()) {
         return Ok(());
     }

@@ -230,7 +230,9 @@ impl LockedImage {
         fetched: Fetched,
         is_compressed: bool,
     ) -> Result<Fetched, Error> {
-        let (from, to, record) = (self.unfinished(), self.image(), self.record());
+        let from = self.unfinished();
+        let to = self.image();
+        let record = self.record();
         blocking(move || {
             let image = if is_compressed {
                 let plain = from.with_extension("plain");

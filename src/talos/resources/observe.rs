@@ -222,7 +222,8 @@ async fn storages(
         };
         (query.storage, query.node, fact, missing_here)
     });
-    let (mut storages, mut missing_privileges) = (Storages::new(), MissingPrivileges::new());
+    let mut storages = Storages::new();
+    let mut missing_privileges = MissingPrivileges::new();
     for (storage, node, fact, missing_here) in join_all(actual).await {
         if let Some(missing_here) = missing_here {
             let nodes = missing_privileges.entry(storage.clone()).or_default();
@@ -241,7 +242,8 @@ fn absent_as_outage(
     query: &Query,
     actual: ObservedStorage,
 ) -> Result<ObservedStorage, ArtifactError> {
-    let (storage, node) = (&query.storage, &query.node);
+    let storage = &query.storage;
+    let node = &query.node;
     let is_owned = |file: &RecordedFile| {
         file.storage == *storage && (file.node == *node || file.seen_from.contains(node))
     };

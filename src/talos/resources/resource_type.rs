@@ -119,7 +119,8 @@ impl ResourceType for CopyConfig {
     fn set_own_outputs(&mut self, desired: &Desired, _observed: &Observed) {
         self.talos_version = desired.variant.version.to_string().into();
         self.kubernetes_version = desired.kubernetes.as_ref().map(ToString::to_string).into();
-        let (source, common) = (self.source.or_default(), &mut self.common);
+        let source = self.source.or_default();
+        let common = &mut self.common;
         common.installer_image = source.installer_image;
         common.installer_image_digest = source.installer_image_digest;
         if !source.sha256.is_null() {

@@ -104,7 +104,8 @@ fn read_proxmox(
     configured: &Attr<ProxmoxBlock>,
     diagnostics: &mut Diagnostics,
 ) -> Option<proxmox::Settings> {
-    let (place, block) = (TalosConfig::PROXMOX, configured.or_default());
+    let place = TalosConfig::PROXMOX;
+    let block = configured.or_default();
     let trimmed = |text: String| word(&text).to_owned();
     let endpoint = given(&block.endpoint, "PROXMOX_VE_ENDPOINT").map(trimmed);
     if configured.is_null() && endpoint.is_none() {

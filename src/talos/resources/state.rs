@@ -64,9 +64,11 @@ pub(super) fn set_apply_time_outputs(
 
 fn mark_bytes_unknown(state: &mut impl ResourceType) {
     let common = state.common_mut();
-    (common.sha256, common.size_bytes) = (Attr::unknown(), Attr::unknown());
+    common.sha256 = Attr::unknown();
+    common.size_bytes = Attr::unknown();
     if let Some(image) = state.image_mut() {
-        (image.sha256, image.size_bytes) = (Attr::unknown(), Attr::unknown());
+        image.sha256 = Attr::unknown();
+        image.size_bytes = Attr::unknown();
     }
 }
 
@@ -87,7 +89,9 @@ pub(super) fn set_observed(state: &mut impl ResourceType, desired: &Desired, obs
 /// The first output whose applied value differs from its planned value.
 #[allow(clippy::disallowed_methods, reason = "the names come from the schema")]
 pub(super) fn changed_output<K: ResourceType>(planned: &K, applied: &K) -> Option<&'static str> {
-    let (planned, applied, reports) = (planned.to_value(), applied.to_value(), Reports::block());
+    let planned = planned.to_value();
+    let applied = applied.to_value();
+    let reports = Reports::block();
     let names = K::block().attributes.into_iter().map(|one| one.name);
     names
         .filter(|name| reports.attribute(name).is_none())

@@ -39,7 +39,8 @@ impl Rules {
     pub fn users_with_password(&self) -> Vec<String> {
         let users = self.buckets.get("authUsers").into_iter().flatten();
         let names = users.filter_map(|(name, user)| {
-            let (name, user) = (hex::decode(name).ok()?, hex::decode(user).ok()?);
+            let name = hex::decode(name).ok()?;
+            let user = hex::decode(user).ok()?;
             // In `authpb.User`, the name's tag and length come first. The password is field 2, and
             // is omitted if it is empty.
             let length_bytes = user.iter().skip(1).position(|byte| *byte < 0x80)? + 1;

@@ -173,7 +173,8 @@ impl Catalogue {
     }
 
     fn filtered(&self, keep: impl Fn(&str, i64) -> bool) -> Self {
-        let (mut backups, stale) = (self.backups.clone(), self.stale());
+        let mut backups = self.backups.clone();
+        let stale = self.stale();
         backups.retain(|(name, _)| {
             keep(&name.cluster_id, name.taken_s)
                 && !self.is_postdated(name)

@@ -89,7 +89,8 @@ pub fn retained(
     now_s: i64,
     retention: &Retention,
 ) -> BTreeSet<BackupName> {
-    let (backups, rehearsed) = (owned(files, owner), rehearsed(files));
+    let backups = owned(files, owner);
+    let rehearsed = rehearsed(files);
     // Backups from a host whose clock is ahead must not use up the periods of a tier.
     let past = &backups[backups.partition_point(|name| name.taken_s > now_s)..];
     let has_failed = |name: &BackupName| rehearsed.get(name) == Some(&Rehearsed::Failed);

@@ -22,10 +22,13 @@ pub struct Configuration<'a> {
 
 impl<'a> Configuration<'a> {
     pub fn parse(text: &'a str) -> Self {
-        let (mut literals, mut block) = (BTreeMap::new(), "");
+        let mut literals = BTreeMap::new();
+        let mut block = "";
         let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
         for (name, value) in lines.filter_map(|line| line.split_once(':')) {
-            let (is_nested, name, value) = (name.starts_with(' '), name.trim(), value.trim());
+            let is_nested = name.starts_with(' ');
+            let name = name.trim();
+            let value = value.trim();
             if value.is_empty() || value.starts_with('#') {
                 block = name;
             } else if is_nested {

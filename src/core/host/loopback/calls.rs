@@ -131,7 +131,8 @@ impl tokio::io::AsyncRead for Broken {
 async fn reconnects_after_a_connection_is_lost_during_a_call() {
     let sshd = Sshd::start().await;
     let proxy = Proxy::start(sshd.port()).await;
-    let (pool, target) = (pool(&sshd), through(&sshd, &proxy));
+    let pool = pool(&sshd);
+    let target = through(&sshd, &proxy);
     let node = pool.node(&target).await.expect("a helper");
     let call = tokio::spawn(unanswered(node));
     proxy.cut();
@@ -147,7 +148,8 @@ async fn reconnects_after_a_connection_is_lost_during_a_call() {
 async fn a_connection_that_stalls_during_a_call_times_out() {
     let sshd = Sshd::start().await;
     let proxy = Proxy::start(sshd.port()).await;
-    let (pool, target) = (pool(&sshd), through(&sshd, &proxy));
+    let pool = pool(&sshd);
+    let target = through(&sshd, &proxy);
     let call = tokio::spawn(unanswered(pool.node(&target).await.expect("a helper")));
     proxy.stall();
     let error = call.await.expect("no panic");

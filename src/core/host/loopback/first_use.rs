@@ -26,9 +26,11 @@ async fn rejection(sshd: &Sshd, target: &SshTarget) -> HostKeyError {
 #[tokio::test]
 #[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn pins_the_key_only_after_a_successful_login() {
-    let (sshd, first_use) = (Sshd::start().await, FirstUse::default());
+    let sshd = Sshd::start().await;
+    let first_use = FirstUse::default();
     let target = trusting(&sshd, &first_use, String::new());
-    let (authorized, aside) = (sshd.path().join("authorized_keys"), sshd.path().join("aside"));
+    let authorized = sshd.path().join("authorized_keys");
+    let aside = sshd.path().join("aside");
     std::fs::rename(&authorized, &aside).expect("a writable directory");
     let error = pool(&sshd).node(&target).await.expect_err("no key is authorized");
     assert!(error.may_be_booting() && first_use.key().is_none(), "{error}");
@@ -40,7 +42,8 @@ async fn pins_the_key_only_after_a_successful_login() {
 #[tokio::test]
 #[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn enforces_a_pinned_key_of_any_type() {
-    let (sshd, first_use) = (Sshd::start().await, FirstUse::default());
+    let sshd = Sshd::start().await;
+    let first_use = FirstUse::default();
     first_use.pin(sshd.host_key("ecdsa").parse().expect("a key"));
     let target = trusting(&sshd, &first_use, String::new());
     pool(&sshd).node(&target).await.expect("the pinned key");
@@ -58,8 +61,10 @@ async fn enforces_a_pinned_key_of_any_type() {
 #[tokio::test]
 #[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn a_later_pin_rejects_the_pooled_connection() {
-    let (sshd, first_use) = (Sshd::start().await, FirstUse::default());
-    let (target, connections) = (trusting(&sshd, &first_use, String::new()), pool(&sshd));
+    let sshd = Sshd::start().await;
+    let first_use = FirstUse::default();
+    let target = trusting(&sshd, &first_use, String::new());
+    let connections = pool(&sshd);
     connections.node(&target).await.expect("a first login");
     let stored: crate::HostKey =
         keygen("ed25519", &sshd.path().join("other"), "").parse().expect("a key");
@@ -73,7 +78,8 @@ async fn a_later_pin_rejects_the_pooled_connection() {
 #[tokio::test]
 #[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn rejects_a_key_that_known_hosts_contradict_or_revoke() {
-    let (sshd, first_use) = (Sshd::start().await, FirstUse::default());
+    let sshd = Sshd::start().await;
+    let first_use = FirstUse::default();
     let other = keygen("ed25519", &sshd.path().join("other"), "");
     let changed = trusting(&sshd, &first_use, format!("{} {other}", sshd.name()));
     assert!(matches!(rejection(&sshd, &changed).await, HostKeyError::Changed { .. }));

@@ -152,7 +152,8 @@ async fn a_certificate_of_a_trusted_authority_is_enough_if_it_is_for_the_host() 
     let known = || knowing(&sshd, format!("@cert-authority [127.0.0.1]:* {line}\n"));
     let sign = |principals: &str, validity: &str, more: &[&str]| {
         let key = sshd.path().join("host_ed25519.pub");
-        let (authority, key) = (authority.to_str().expect("UTF-8"), key.to_str().expect("UTF-8"));
+        let authority = authority.to_str().expect("UTF-8");
+        let key = key.to_str().expect("UTF-8");
         let mut arguments =
             vec!["-q", "-s", authority, "-I", "test", "-n", principals, "-V", validity];
         arguments.extend(more);

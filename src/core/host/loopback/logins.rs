@@ -80,8 +80,8 @@ async fn a_certificate_is_accepted_where_its_bare_key_is_not() {
         });
         assert_error(pool(&sshd).node(&target).await, "Login");
         let public = path.with_extension("pub");
-        let (authority, public) =
-            (authority.to_str().expect("UTF-8"), public.to_str().expect("UTF-8"));
+        let authority = authority.to_str().expect("UTF-8");
+        let public = public.to_str().expect("UTF-8");
         run("ssh-keygen", &["-q", "-s", authority, "-I", "test", "-n", &sshd::user(), public]);
         pool(&sshd).node(&target).await.unwrap_or_else(|error| panic!("{kind}: {error}"));
     }
@@ -161,7 +161,9 @@ fn bastion(sshd: &Sshd) -> Bastion {
 #[tokio::test]
 #[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn a_host_is_reached_through_two_bastions() {
-    let (outer, inner, last) = (Sshd::start().await, Sshd::start().await, Sshd::start().await);
+    let outer = Sshd::start().await;
+    let inner = Sshd::start().await;
+    let last = Sshd::start().await;
     let target = target_with(&last, |profile| {
         let outer = Some(Box::new(bastion(&outer)));
         profile.bastion = Some(Bastion { bastion: outer, ..bastion(&inner) });
@@ -176,7 +178,8 @@ async fn a_host_is_reached_through_two_bastions() {
 #[tokio::test]
 #[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn a_failing_bastion_is_named() {
-    let (hop, last) = (Sshd::start().await, Sshd::start().await);
+    let hop = Sshd::start().await;
+    let last = Sshd::start().await;
     let through = |change: fn(&mut Bastion)| {
         target_with(&last, |profile| {
             let mut hop = bastion(&hop);
@@ -266,7 +269,8 @@ async fn names_an_unsupported_key_encryption_instead_of_blaming_the_passphrase()
 #[tokio::test]
 #[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn hosts_share_one_login_to_their_bastion_until_it_is_cut() {
-    let (hop, hosts) = (Sshd::start().await, [Sshd::start().await, Sshd::start().await]);
+    let hop = Sshd::start().await;
+    let hosts = [Sshd::start().await, Sshd::start().await];
     let proxy = Proxy::start(hop.port()).await;
     let host_key = hop.host_key("ed25519").parse().ok();
     let shared = Bastion { port: proxy.port(), host_key, ..bastion(&hop) };
@@ -276,7 +280,8 @@ async fn hosts_share_one_login_to_their_bastion_until_it_is_cut() {
     let pool = pool(&hosts[0]);
     for logins in [1, 2] {
         let (one, other) = tokio::join!(pool.node(&targets[0]), pool.node(&targets[1]));
-        let (one, other) = (one.expect("a connection"), other.expect("a connection"));
+        let one = one.expect("a connection");
+        let other = other.expect("a connection");
         assert_eq!(observe(&one).await, observe(&other).await);
         assert_eq!(hop.log().matches("Accepted publickey").count(), logins);
         proxy.cut();

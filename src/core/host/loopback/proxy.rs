@@ -35,8 +35,8 @@ impl Proxy {
             let mut connections = JoinSet::new();
             while let Ok((near, _)) = listener.accept().await {
                 let far = TcpStream::connect((Ipv4Addr::LOCALHOST, to)).await.expect("a server");
-                let ((near_read, near_write), (far_read, far_write)) =
-                    (near.into_split(), far.into_split());
+                let (near_read, near_write) = near.into_split();
+                let (far_read, far_write) = far.into_split();
                 connections.spawn(carry(near_read, far_write, shared.subscribe()));
                 connections.spawn(carry(far_read, near_write, shared.subscribe()));
             }

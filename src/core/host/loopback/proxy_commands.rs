@@ -10,7 +10,8 @@ use crate::{
 #[tokio::test]
 #[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn connects_through_a_proxy_command() {
-    let (gate, sshd) = (Sshd::start().await, Sshd::start().await);
+    let gate = Sshd::start().await;
+    let sshd = Sshd::start().await;
     let command = format!(
         "ssh -F none -o BatchMode=yes -o IdentityAgent=none -o UserKnownHostsFile={} -i {} -p {} \
          -W %h:%p %r@127.0.0.1",

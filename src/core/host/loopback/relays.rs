@@ -7,7 +7,8 @@ use crate::loopback::{observe, pool, sshd::Sshd, target};
 #[tokio::test]
 #[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn uploads_the_helper_if_another_host_serves_different_bytes() {
-    let (first, second) = (Sshd::start().await, Sshd::start().await);
+    let first = Sshd::start().await;
+    let second = Sshd::start().await;
     let pool = pool(&first);
     for sshd in [&first, &second] {
         pool.relay_helper(&target(sshd), Ipv4Addr::LOCALHOST.into());

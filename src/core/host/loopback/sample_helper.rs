@@ -110,7 +110,8 @@ async fn answer(request: http::Request<Body>) -> http::Response<Body> {
             let install = service_fn(|request: Request<Streaming<InstallRequest>>| async move {
                 let mut stream = request.into_inner();
                 let mut hash = digest::Context::new(&digest::SHA256);
-                let (mut header, mut messages) = (None, 0);
+                let mut header = None;
+                let mut messages = 0;
                 while let Some(message) = stream.message().await? {
                     messages += 1;
                     match message.part {

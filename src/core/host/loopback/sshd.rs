@@ -89,7 +89,8 @@ impl Sshd {
     pub(super) async fn with(lines: impl FnOnce(&Path) -> String) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = directory.path();
-        let (mut host_keys, mut authorized) = (String::new(), String::new());
+        let mut host_keys = String::new();
+        let mut authorized = String::new();
         for kind in KINDS {
             let key = path.join(format!("host_{kind}"));
             place(&key);

@@ -54,7 +54,8 @@ async fn uploads_the_helper_once_and_stores_it_by_hash() {
 #[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn concurrent_callers_share_one_connection() {
     let sshd = Sshd::start().await;
-    let (pool, target) = (pool(&sshd), target(&sshd));
+    let pool = pool(&sshd);
+    let target = target(&sshd);
     let nodes = join_all((0..20).map(|_| pool.node(&target))).await;
     let calls = nodes.iter().map(|node| observe(node.as_ref().expect("a helper")));
     assert!(join_all(calls).await.iter().all(|operator| operator == "the tests"));
@@ -263,7 +264,8 @@ async fn stop_cancels_pending_connections() {
     target.port = proxy.port();
     let pool = pool(&sshd);
     let connecting = tokio::spawn({
-        let (pool, target) = (pool.clone(), target.clone());
+        let pool = pool.clone();
+        let target = target.clone();
         async move { pool.node(&target).await }
     });
     pool.stop();

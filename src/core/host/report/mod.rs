@@ -65,7 +65,8 @@ impl Reporter {
             let channel = self.session.handle.channel_open_session().await;
             let mut channel = channel.map_err(|error| failed(error.to_string()))?;
             channel.exec(true, &*self.command).await.map_err(|error| failed(error.to_string()))?;
-            let (mut output, mut errors) = (Vec::new(), Tail::default());
+            let mut output = Vec::new();
+            let mut errors = Tail::default();
             while let Some(message) = channel.wait().await {
                 match message {
                     ChannelMsg::Data { data } => output.extend_from_slice(&data),

@@ -328,7 +328,8 @@ impl Hop<'_> {
     }
 
     fn connect_error(&self, error: io::Error) -> Error {
-        let (host, port) = (self.host.to_owned(), self.port);
+        let host = self.host.to_owned();
+        let port = self.port;
         match error.kind() {
             io::ErrorKind::ConnectionRefused => Error::Refused { host, port },
             _ => Error::Connect { host, port, source: Arc::new(error) },

@@ -47,13 +47,15 @@ impl Peer {
     /// Why the key cannot be trusted; none if it can.
     fn verify(&self, presented: &PublicKeyOrCertificate) -> Option<HostKeyError> {
         let key = presented.public_key();
-        let (kind, fingerprint) = (key.algorithm().to_string(), host_key::fingerprint(&key));
+        let kind = key.algorithm().to_string();
+        let fingerprint = host_key::fingerprint(&key);
         let host = self.name.clone();
         if let Some(pinned) = &self.pinned {
             return if pinned.matches(&key) {
                 None
             } else {
-                let (pinned, key) = (pinned.to_string(), host_key::line(&key));
+                let pinned = pinned.to_string();
+                let key = host_key::line(&key);
                 Some(HostKeyError::NotPinned { host, kind, fingerprint, pinned, key })
             };
         }

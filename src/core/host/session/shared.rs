@@ -41,7 +41,8 @@ impl Shared {
         bastion: &Bastion,
         next: &Hop<'_>,
     ) -> Result<Arc<Session>, Error> {
-        let (requested, timing) = (Instant::now(), next.timing);
+        let requested = Instant::now();
+        let timing = next.timing;
         let key = (bastion.clone(), next.proxy_command.map(str::to_owned));
         let slot = Arc::clone(lock_ignoring_poison(&self.bastions).entry(key).or_default());
         let mut last = slot.lock().await;

@@ -68,7 +68,8 @@ pub(super) fn invoke(rpc: &Rpc, request: wire::invoke_action::Request) -> Events
         .object
         .refuses_changes()
         .map_or(prepared, |refusal| Err(refusal.into()));
-    let (work, name) = (rpc.work(), request.action_type);
+    let work = rpc.work();
+    let name = request.action_type;
     let (progress, messages) = Progress::channel();
     let task = tokio::spawn(async move {
         match prepared {

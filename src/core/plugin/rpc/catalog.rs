@@ -62,7 +62,8 @@ impl Catalog {
     pub(super) fn new(provider: &Arc<dyn Provider>) -> Self {
         let resources = provider.resources().into_iter().map(|object| {
             let name = object.type_name().to_owned();
-            let (schema, identity) = (object.schema(), object.identity());
+            let schema = object.schema();
+            let identity = object.identity();
             (name, Arc::new(Entry::new(object, schema, identity)))
         });
         let source = |object: Arc<dyn DataSource>| {
@@ -71,11 +72,13 @@ impl Catalog {
             (name, Arc::new(Entry::new(object, schema, None)))
         };
         let list_resources = provider.list_resources().into_iter().map(|object| {
-            let (name, schema) = (object.type_name().to_owned(), object.schema());
+            let name = object.type_name().to_owned();
+            let schema = object.schema();
             (name, Arc::new(Entry::new(object, schema, None)))
         });
         let actions = provider.actions().into_iter().map(|object| {
-            let (name, schema) = (object.type_name().to_owned(), object.schema());
+            let name = object.type_name().to_owned();
+            let schema = object.schema();
             (name, Entry::new(object, schema, None))
         });
         let functions = provider.functions().into_iter().map(|function| {

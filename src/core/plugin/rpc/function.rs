@@ -32,7 +32,8 @@ async fn evaluate(
     let callable = rpc.catalog.functions.get(name).cloned();
     let callable = callable.ok_or_else(|| (format!("function {name} does not exist"), None))?;
     let parameters = &callable.signature.parameters;
-    let (given, expected) = (request.arguments.len(), parameters.len());
+    let given = request.arguments.len();
+    let expected = parameters.len();
     if given != expected {
         return Err((format!("{name} takes {expected} argument(s), not {given}"), None));
     }

@@ -133,7 +133,8 @@ async fn upgraded(
         json::from_slice(raw, &entry.ty).map_err(unreadable)?
     } else {
         let raw = serde_json::from_slice(raw).map_err(|error| unreadable(error.to_string()))?;
-        let (object, version) = (Arc::clone(&entry.object), request.version);
+        let object = Arc::clone(&entry.object);
+        let version = request.version;
         let work = async move { object.upgrade(version, raw).await };
         rpc.work.run("UpgradeResourceState", &request.type_name, work, Err).await?
     };

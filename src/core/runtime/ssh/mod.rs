@@ -43,7 +43,8 @@ impl Logins {
         default.is_read_only = config.is_read_only();
         let mut profiles = BTreeMap::new();
         for (index, block) in config.ssh_profile.elements().enumerate() {
-            let (path, name) = (SshConfig::SSH_PROFILE.index(index), block.name.or_default());
+            let path = SshConfig::SSH_PROFILE.index(index);
+            let name = block.name.or_default();
             let mut settings = Settings::read(&block.connection, &path, diagnostics);
             settings.is_read_only = default.is_read_only;
             if profiles.insert(name.clone(), settings).is_some() {

@@ -82,7 +82,8 @@ impl ConfigFile {
     }
 
     fn evaluate(&self, query: &Query) -> Result<String, String> {
-        let (host, path) = (&query.host, self.path.display().to_string());
+        let host = &query.host;
+        let path = self.path.display().to_string();
         // `discover` takes names from remote ledgers, and `Match exec` passes them to a shell.
         let is_plain = |text: &str| {
             !text.starts_with('-')

@@ -152,8 +152,8 @@ impl Settings {
         if !settings.login.keys.is_empty() && agent_socket().is_some() {
             settings.login.agent = Some(true);
         }
-        (settings.connect_timeout, settings.command_timeout) =
-            (connect_timeout, Some(Self::COMMAND_TIMEOUT));
+        settings.connect_timeout = connect_timeout;
+        settings.command_timeout = Some(Self::COMMAND_TIMEOUT);
         Ok(settings)
     }
 
@@ -189,7 +189,8 @@ impl Settings {
         profile.host_key_alias = config.host_key_alias;
         profile.sudo_password.clone_from(&self.sudo_password);
         if let Some(limit) = self.connect_timeout.or(config.connect_timeout) {
-            (profile.timing.connect, profile.timing.brief) = (limit, None);
+            profile.timing.connect = limit;
+            profile.timing.brief = None;
         }
         if let Some(limit) = self.command_timeout.filter(|_| self.connect_timeout.is_none()) {
             profile.timing.connect = limit;
@@ -212,7 +213,8 @@ impl Settings {
 
     /// The route that the block itself describes.
     fn configured_route(&self) -> Result<Route, String> {
-        let (mut last, mut command) = (None, self.proxy_command.clone());
+        let mut last = None;
+        let mut command = self.proxy_command.clone();
         for hop in &self.jump_hosts {
             let query = Query {
                 host: hop.host.clone(),
@@ -249,7 +251,8 @@ impl Settings {
             known_hosts: self.login.known_hosts.clone(),
             ..Login::default()
         };
-        let (mut last, mut command) = (None, config.proxy_command.clone());
+        let mut last = None;
+        let mut command = config.proxy_command.clone();
         for (index, hop) in config.jump_hosts.iter().enumerate() {
             let config = self.resolve(&Query { ignores_route: index > 0, ..hop.clone() })?;
             if index == 0 {

@@ -84,7 +84,8 @@ impl Bucket {
         select: impl Fn(&[Listed]) -> Vec<String>,
     ) -> Result<Deleted, Error> {
         let versions = self.versions(folder, MAX_LISTED).await?;
-        let (mut current, mut all) = (BTreeMap::new(), BTreeMap::new());
+        let mut current = BTreeMap::new();
+        let mut all = BTreeMap::new();
         for Version { file, is_current, .. } in &versions {
             if *is_current {
                 current.insert(&file.path, file.clone());
@@ -118,7 +119,9 @@ impl Bucket {
                 written_s: written.map_or(0, DateTime::secs),
             })
         };
-        let (mut versions, mut markers, mut count) = (Vec::new(), Vec::new(), 0);
+        let mut versions = Vec::new();
+        let mut markers = Vec::new();
+        let mut count = 0;
         let mut call = self.client.list_object_versions();
         call = call.bucket(&self.name).prefix(folder);
         loop {

@@ -35,7 +35,9 @@ impl Bucket {
         max_objects: usize,
         skip: impl Fn(&str) -> Option<String>,
     ) -> Result<Listing, Error> {
-        let (mut listing, mut count, mut is_ordered) = (Listing::default(), 0, true);
+        let mut listing = Listing::default();
+        let mut count = 0;
+        let mut is_ordered = true;
         let call = self.client.list_objects_v2().bucket(&self.name).prefix(folder);
         let mut pages = call.clone().into_paginator().send();
         while let Some(page) = pages.next().await {
@@ -58,7 +60,8 @@ impl Bucket {
             // A store that does not sort its keys, or that ignores `start-after`, is listed whole.
             is_ordered &= listing.files[previous..].is_sorted_by(|one, next| one.path < next.path);
             if !is_ordered && listing.has_skipped {
-                (listing, pages) = (Listing::default(), call.clone().into_paginator().send());
+                listing = Listing::default();
+                pages = call.clone().into_paginator().send();
             } else if is_ordered
                 && page.is_truncated() == Some(true)
                 && let Some(last) = listing.files.get(previous + 1..).and_then(<[_]>::last)

@@ -49,7 +49,8 @@ impl Bucket {
     }
 
     async fn put(&self, path: &str, content: &[u8], is_new: bool) -> Result<(), Error> {
-        let (mut checksum, mut delays) = (Checksum::Sha256, CONFLICT_DELAYS_MS.into_iter());
+        let mut checksum = Checksum::Sha256;
+        let mut delays = CONFLICT_DELAYS_MS.into_iter();
         loop {
             let Err(error) = Box::pin(self.put_once(path, content, is_new, checksum)).await else {
                 return Ok(());

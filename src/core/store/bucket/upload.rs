@@ -123,8 +123,10 @@ impl Upload {
 
     fn send(&mut self, part: Vec<u8>) {
         let number = i32::try_from(self.sent.len() + self.sending.len() + 1).unwrap_or(i32::MAX);
-        let (bucket, path) = (self.bucket.clone(), self.path.clone());
-        let (id, checksum) = (self.id.clone(), self.checksum);
+        let bucket = self.bucket.clone();
+        let path = self.path.clone();
+        let id = self.id.clone();
+        let checksum = self.checksum;
         self.sending.spawn(async move {
             let (sha256, md5) = checksum.headers(&part);
             let call = bucket.client.upload_part().bucket(&bucket.name).key(&path);

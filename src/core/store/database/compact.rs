@@ -48,12 +48,15 @@ pub fn recover(
 }
 
 fn compact(path: &Path, to: &Path, revision: i64) -> io::Result<(u64, String)> {
-    let (source, original) = (Database::open(path)?, fs::metadata(path)?);
+    let source = Database::open(path)?;
+    let original = fs::metadata(path)?;
     let file =
         File::options().read(true).write(true).create_new(true).mode(original.mode()).open(to)?;
     fchown(&file, Some(original.uid()), Some(original.gid()))?;
-    let (mut copy, mut is_live) = (source.empty_copy(file)?, live_records(&source, revision)?);
-    let (names, mut buckets) = (source.names(), Vec::new());
+    let mut copy = source.empty_copy(file)?;
+    let mut is_live = live_records(&source, revision)?;
+    let names = source.names();
+    let mut buckets = Vec::new();
     for name in &names {
         let mut bucket = Appender::empty();
         if name == META {
@@ -83,7 +86,8 @@ fn live_records(database: &Database, revision: i64) -> io::Result<Vec<bool>> {
     })?;
     let passes = is_live.len().div_ceil(KEYS_PER_PASS) as u128;
     for pass in 0..passes {
-        let (mut seen, mut index) = (HashSet::with_capacity(is_live.len().min(KEYS_PER_PASS)), 0);
+        let mut seen = HashSet::with_capacity(is_live.len().min(KEYS_PER_PASS));
+        let mut index = 0;
         database.visit_backwards(KEYS, |_, record| {
             // etcdutl reports a record that cannot be decoded.
             if let Ok(Named { key }) = Named::decode(record) {

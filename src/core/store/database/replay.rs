@@ -207,7 +207,8 @@ impl Replay {
             _ => return Err(ReplayError::Missing(self.revision + 1)),
         };
         self.revision = revision;
-        let (is_deletion, record) = (pair.mod_revision == 0, pair.encode_to_vec());
+        let is_deletion = pair.mod_revision == 0;
+        let record = pair.encode_to_vec();
         self.last_put = (!is_deletion).then(|| record.clone());
         let key = record_key(revision, self.index, is_deletion);
         Ok(self.keys.push(&mut self.database, key, record)?)

@@ -11,7 +11,8 @@ const BUCKETS: [&str; 3] = ["auth", "authRoles", "authUsers"];
 impl Database {
     /// Reads the users and roles.
     pub fn rules(&self) -> io::Result<Rules> {
-        let (settings, mut buckets) = (self.read(b"auth")?, BTreeMap::new());
+        let settings = self.read(b"auth")?;
+        let mut buckets = BTreeMap::new();
         for name in BUCKETS {
             let content = self.read(name.as_bytes())?.into_iter();
             buckets.insert(

@@ -57,7 +57,8 @@ impl Download {
         key: FileKey,
         sink: impl FnMut(Vec<u8>) -> bool + Send + 'static,
     ) -> Result<(), Error> {
-        let (Self(mut response), (sender, pieces)) = (self, mpsc::channel(4));
+        let Self(mut response) = self;
+        let (sender, pieces) = mpsc::channel(4);
         // Without a length, a lost connection looks like the end of the object.
         let has_length = response.content_length().is_some();
         let decrypting = spawn_blocking(move || {

@@ -77,7 +77,8 @@ impl BackupKeyConfig {
 
     /// Validates the attributes that are known.
     pub fn check(&self) -> Diagnostics {
-        let (key, mut diagnostics) = (self.key(), Diagnostics::new());
+        let key = self.key();
+        let mut diagnostics = Diagnostics::new();
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/_-".contains(&byte);
         let is_reserved = key.alias.starts_with("aws/") || key.alias.starts_with("alias/");
         let alias = &key.alias;
@@ -111,7 +112,8 @@ impl BackupKeyConfig {
             let is_allowed =
                 |days: &Number| days.as_i64().is_some_and(|days| allowed.contains(&days));
             if !days.known().is_none_or(is_allowed) {
-                let (least, most) = (allowed.start(), allowed.end());
+                let least = allowed.start();
+                let most = allowed.end();
                 let detail = format!("KMS accepts {least} to {most} whole days.");
                 diagnostics.error(attribute, "Invalid number of days", detail);
             }

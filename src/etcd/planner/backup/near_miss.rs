@@ -12,7 +12,8 @@ use super::{keys::Keys, s3::S3Place, storage::Storage};
 
 /// Checks the known values of an `s3` block and of the `kms_endpoint` beside it.
 pub fn near_misses(s3: &S3Place, kms_endpoint: &Attr<String>) -> Diagnostics {
-    let (mut diagnostics, place) = (Diagnostics::new(), Storage::S3.member(S3Place::ENDPOINT));
+    let mut diagnostics = Diagnostics::new();
+    let place = Storage::S3.member(S3Place::ENDPOINT);
     if let Some(url) = kms_endpoint.as_deref() {
         check_base(Keys::KMS_ENDPOINT, word(url), &mut diagnostics);
     }
@@ -64,7 +65,8 @@ impl Storage {
 impl S3Place {
     /// The errors of an `s3` block, once it is known.
     pub fn errors(&self) -> Diagnostics {
-        let (mut found, mut diagnostics) = (Diagnostics::new(), Diagnostics::new());
+        let mut found = Diagnostics::new();
+        let mut diagnostics = Diagnostics::new();
         if self.to_value().is_wholly_known() {
             self.checked(&mut found);
         }

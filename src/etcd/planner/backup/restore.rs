@@ -151,7 +151,8 @@ impl RestoreSource {
 impl RestoreConfig {
     /// Validates a configuration, which alone has the access keys. A near miss stays a warning.
     pub fn check(&self) -> Diagnostics {
-        let (s3, kms) = (self.source.s3.or_default(), self.source.kms_credentials.or_default());
+        let s3 = self.source.s3.or_default();
+        let kms = self.source.kms_credentials.or_default();
         let mut diagnostics =
             self.source.s3.known().map(|s3| s3.place.errors()).unwrap_or_default();
         // An unused block has never been refused.

@@ -100,8 +100,8 @@ impl S3Place {
     /// Applies the defaults and adds any errors to `problems`.
     pub fn checked(&self, diagnostics: &mut Diagnostics) -> S3 {
         let trimmed = |value: &Attr<String>| value.as_deref().map(|text| word(text).to_owned());
-        let (bucket, endpoint) =
-            (trimmed(&self.bucket).unwrap_or_default(), trimmed(&self.endpoint));
+        let bucket = trimmed(&self.bucket).unwrap_or_default();
+        let endpoint = trimmed(&self.endpoint);
         let plain =
             |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b".-".contains(&byte);
         if !(3..=63).contains(&bucket.len()) || !bucket.bytes().all(plain) {

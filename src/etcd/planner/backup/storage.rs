@@ -161,7 +161,8 @@ impl Storage {
     /// Returns the encryption for backups in `s3`, or in a directory if `s3` is `None`. Adds any
     /// errors to `problems`.
     pub fn encryption(&self, s3: Option<&S3>, diagnostics: &mut Diagnostics) -> Option<Encryption> {
-        let (keys, recipients) = (&self.keys, self.keys.recipients());
+        let keys = &self.keys;
+        let recipients = self.keys.recipients();
         match (keys.kms_key_id.known(), recipients.is_empty(), !self.passphrase.is_null()) {
             (None, true, true) => Some(Encryption::Passphrase(None)),
             (None, false, false) => Some(Encryption::Recipients(recipients)),

@@ -92,7 +92,8 @@ impl Common {
 /// import can recover them.
 #[allow(clippy::disallowed_methods, reason = "the names come from the schema")]
 pub fn record<M: Model>(model: &M) -> String {
-    let (values, attributes) = (model.to_value(), M::block().attributes.into_iter());
+    let values = model.to_value();
+    let attributes = M::block().attributes.into_iter();
     let given = attributes
         .filter(|attribute| attribute.mode != Mode::Computed)
         .filter(|attribute| !attribute.sensitive && !attribute.write_only)

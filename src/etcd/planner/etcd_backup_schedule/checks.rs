@@ -106,7 +106,8 @@ fn refuse(view: &View, diagnostics: &mut Diagnostics) {
         return;
     };
     let mut names = vec![(Common::NAME, before.name.to_string(), configured.name.to_string())];
-    let (old, new) = (&before.cluster, &configured.cluster);
+    let old = &before.cluster;
+    let new = &configured.cluster;
     names.push(if old.talos.is_some() || new.talos.is_some() {
         (Config::TALOS, old.label(), new.label())
     } else {

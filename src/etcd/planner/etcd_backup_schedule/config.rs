@@ -221,8 +221,8 @@ fn common() -> Block {
 impl Config {
     /// Checks the access key of every block that has one.
     pub fn check_access_keys(&self) -> Diagnostics {
-        let (mut diagnostics, rehearsal) =
-            (self.storage.check_access_keys(), self.rehearsal.or_default());
+        let mut diagnostics = self.storage.check_access_keys();
+        let rehearsal = self.rehearsal.or_default();
         diagnostics.extend_in(Self::RETENTION, self.retention.or_default().key.check());
         diagnostics.extend_in(Self::REHEARSAL, rehearsal.key.check());
         let kms = Self::REHEARSAL.member(RehearsalConfig::KMS_CREDENTIALS);

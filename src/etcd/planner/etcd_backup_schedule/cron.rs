@@ -32,7 +32,8 @@ pub(super) fn translate(text: &str) -> Option<Vec<String>> {
         values(text, min, max, names).map(|values| list(&values, min, max))
     };
     let time = format!("{}:{}", field(hour, 0, 23, &[])?, field(minute, 0, 59, &[])?);
-    let (days, months) = (field(day, 1, 31, &[])?, field(month, 1, 12, &MONTHS)?);
+    let days = field(day, 1, 31, &[])?;
+    let months = field(month, 1, 12, &MONTHS)?;
     let weekdays = weekday_list(&values(weekday, 0, 7, &CRON_WEEKDAYS)?);
     let calendar = |weekdays: &str, days: &str| format!("{weekdays}*-{months}-{days} {time}");
     let is_restricted = |field: &str| !field.starts_with(['*', '?']);

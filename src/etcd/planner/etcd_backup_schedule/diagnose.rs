@@ -25,7 +25,8 @@ pub(super) fn find(desired: &Desired, observed: &Observed) -> Vec<Problem> {
             found.extend(unreachable_host(desired, key));
             continue;
         };
-        let (record, node) = (record(desired, host).unwrap_or_default(), desired.label(key));
+        let record = record(desired, host).unwrap_or_default();
+        let node = desired.label(key);
         // One warning: the CLI shows only the first of several with one summary.
         let text = record.warnings.join(" ").replace(char::is_control, " ");
         if !text.is_empty() {
@@ -81,7 +82,8 @@ fn large_retention(desired: &Desired, key: &NodeKey, capacity: u64) -> Option<Pr
 
 pub(super) fn rated_drift(desired: &Desired, observed: &Observed) -> Vec<Problem> {
     let failing = |node: &Node, sentence| {
-        let (host, command) = (node.host.clone(), format!("tail {}", log_file(&desired.name)));
+        let host = node.host.clone();
+        let command = format!("tail {}", log_file(&desired.name));
         Problem::new(ProblemKind::BackupsFail, sentence).action(Action::Inspect { host, command })
     };
     let hosts =

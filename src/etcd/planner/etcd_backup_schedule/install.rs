@@ -47,7 +47,8 @@ impl Task {
     }
 
     fn files(self, desired: &Desired, key: &NodeKey, calendar: &str) -> [RenderedFile; 2] {
-        let (unit, rehearses) = (self.unit(&desired.name), rehearsal(desired, key).is_some());
+        let unit = self.unit(&desired.name);
+        let rehearses = rehearsal(desired, key).is_some();
         [
             RenderedFile::unit(&format!("{unit}.timer"), timer_file(desired, self, calendar)),
             RenderedFile::unit(&format!("{unit}.service"), service_file(desired, self, rehearses)),
@@ -246,8 +247,8 @@ pub fn installed(desired: &Desired, key: &NodeKey) -> Vec<Item> {
 /// earlier releases did not write it, and the repair of their helper adds it.
 pub(super) fn schedule_metrics(desired: &Desired) -> RenderedFile {
     let mut gauges = Gauges::default();
-    let (cluster, schedule) =
-        (("cluster", desired.cluster.name.as_str()), ("schedule", desired.name.as_str()));
+    let cluster = ("cluster", desired.cluster.name.as_str());
+    let schedule = ("schedule", desired.name.as_str());
     for (timer, is_configured) in
         [("deltas", desired.deltas.is_some()), ("rehearsal", desired.rehearsal.is_some())]
     {

@@ -47,7 +47,8 @@ fn admit(view: &View, diagnostics: &mut Diagnostics) {
 }
 
 fn lost_ledger(view: &View, diagnostics: &mut Diagnostics) {
-    let (name, path) = (&view.desired.name, &view.desired.certificate_file);
+    let name = &view.desired.name;
+    let path = &view.desired.certificate_file;
     on_hosts::refuse_missing_ledger_entry(
         view,
         &format!("Client certificate {name}"),

@@ -138,7 +138,8 @@ impl Config {
 
     /// [`Self::paths`] with the defaults applied.
     pub(super) fn paths_or_defaults(&self, cluster: &str) -> [(AttributeName, String); 3] {
-        let (paths, defaults) = (self.paths(), default_paths(cluster));
+        let paths = self.paths();
+        let defaults = default_paths(cluster);
         std::array::from_fn(|index| {
             let (attribute, path) = paths[index];
             (attribute, path.known().unwrap_or(&defaults[index]).clone())

@@ -25,7 +25,8 @@ use crate::{
 pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<Finding<Step>> {
     let node = key.clone();
     let mut found = Vec::new();
-    let (roots, certificate) = (roots(desired, host), certificate(desired, host));
+    let roots = roots(desired, host);
+    let certificate = certificate(desired, host);
     let is_resumed = has_stopped_path_unit(desired, host);
     let is_due = roots.is_some() || certificate.is_some() || is_resumed;
     let reloaded = desired.reload_unit.clone().filter(|_| is_due);
@@ -38,13 +39,15 @@ pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Ve
         install(Cause::Pending);
     }
     // The reload starts a path unit that is merely stopped.
-    let (mut units, path_unit) = (units(desired), path_unit(desired));
+    let mut units = units(desired);
+    let path_unit = path_unit(desired);
     units.retain(|name| !(is_resumed && *name == path_unit && host.units[name].is_enabled()));
     for cause in finding::of_files(host, &DIRECTORIES, &files(desired), &units) {
         install(cause);
     }
     let readable = if desired.user == "root" { 0 } else { 0o004 };
-    let (root, issuer) = (desired.issuer.root_path(), desired.issuer.file_path());
+    let root = desired.issuer.root_path();
+    let issuer = desired.issuer.file_path();
     for (path, needed) in [(&root, 0), (&issuer, 0), (&desired.ca_file, readable)] {
         if let Some(sentence) = Managed::of_root(path, 0o644).or_stricter(needed).drift(host) {
             install(Cause::Drift(sentence));
@@ -60,7 +63,8 @@ pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Ve
         found.push(Finding { cause: if is_resumed { stopped() } else { Cause::Pending }, step });
     }
     if host.journal.as_ref().is_some_and(|entry| entry.id == desired.id) {
-        let (cause, step) = (Cause::Pending, Step::ClaimCreation { node });
+        let cause = Cause::Pending;
+        let step = Step::ClaimCreation { node };
         found.push(Finding { cause, step });
     }
     found
@@ -68,7 +72,8 @@ pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Ve
 
 /// Why the content of `ca_file` must change.
 fn roots(desired: &Desired, host: &HostFacts) -> Option<Cause> {
-    let (path, issuer) = (&desired.ca_file, &desired.issuer);
+    let path = &desired.ca_file;
+    let issuer = &desired.issuer;
     let hash = |path: &str| host.files.get(path).map(|file| file.sha256.clone());
     if let Some(bundle) = desired.trusted_roots.bundle() {
         return (hash(path) != Some(sha256(bundle.as_bytes()))).then_some(Cause::Pending);
@@ -125,7 +130,8 @@ fn fact<'a>(desired: &Desired, host: &'a HostFacts) -> Option<&'a CertificateFac
 
 /// Why the certificate must be reissued.
 fn certificate(desired: &Desired, host: &HostFacts) -> Option<Cause> {
-    let (path, key) = (&desired.certificate_file, &desired.key_file);
+    let path = &desired.certificate_file;
+    let key = &desired.key_file;
     let Some(fact) = fact(desired, host) else {
         return Some(Cause::Drift(format!("{path} is missing or is not a valid certificate")));
     };

@@ -60,7 +60,8 @@ impl OnHosts for Desired {
         let paths = self.paths().map(|(_, path)| path);
         // A renewable certificate of an unfinished creation must not be kept as a revocable one.
         let revocable = if self.is_revocable { " revocable" } else { "" };
-        let (paths, nodes) = (paths.join(" "), nodes.join(" "));
+        let paths = paths.join(" ");
+        let nodes = nodes.join(" ");
         sha256(format!("{} {paths} {nodes}{revocable}", self.name).as_bytes())
     }
 
@@ -70,7 +71,8 @@ impl OnHosts for Desired {
 
     fn announce_creation(&self, (): &()) -> Vec<String> {
         let nodes = self.nodes.keys().map(|key| {
-            let (label, cluster) = (self.label(key), &self.cluster.name);
+            let label = self.label(key);
+            let cluster = &self.cluster.name;
             let with = if self.has_timers { "with" } else { "without" };
             format!(
                 "issue a client certificate for cluster {cluster} on {label}, {with} a renewal \
@@ -132,7 +134,8 @@ impl OnHosts for Desired {
     }
 
     fn status(&self, observed: &Observed) -> String {
-        let (mut refused, mut unobserved) = (Vec::new(), Vec::new());
+        let mut refused = Vec::new();
+        let mut unobserved = Vec::new();
         for key in self.nodes.keys() {
             match observed.host(key) {
                 Some(host) if is_valid(self, host) => {}

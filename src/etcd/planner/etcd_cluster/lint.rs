@@ -30,7 +30,8 @@ pub(crate) struct Violation(pub String);
 /// Checks the next wave of a plan.
 pub(crate) fn lint(desired: &Desired, observed: &Observed, plan: &Plan) -> Vec<Violation> {
     let mut violations = Vec::new();
-    let (evidence, wave) = (Evidence { desired, observed }, plan.wave());
+    let evidence = Evidence { desired, observed };
+    let wave = plan.wave();
     let disruptive = wave.iter().filter(|step| step.disrupts()).count();
     if disruptive > 0 && wave.len() > 1 {
         violations.push(Violation("a disruptive step is not alone in its wave".to_owned()));

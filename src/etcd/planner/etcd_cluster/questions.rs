@@ -78,7 +78,8 @@ impl Answers {
 
 /// The questions of a stage, once the hosts that join have been observed.
 pub fn questions(stage: Stage, view: &View) -> Vec<Question> {
-    let (before, desired) = (view.before.as_ref(), &view.desired);
+    let before = view.before.as_ref();
+    let desired = &view.desired;
     let changes = |differs: fn(&Desired, &Desired) -> bool| {
         stage == Stage::PlanChange && before.is_some_and(|before| differs(before, desired))
     };

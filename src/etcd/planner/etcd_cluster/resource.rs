@@ -125,7 +125,8 @@ impl OnHosts for Desired {
             }
             settings.change = Change::default();
             settings.adoption = Adoption::default();
-            (settings.incarnation, settings.restored_from) = (1, None);
+            settings.incarnation = 1;
+            settings.restored_from = None;
             settings.id.clear();
             settings.record.clear();
         })

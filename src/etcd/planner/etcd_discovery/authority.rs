@@ -32,7 +32,8 @@ impl UnmanagedCa {
     /// Until etcd-ansible has replicated the keys, a standby has a disabled CA of its own with the
     /// active node's settings. A handler starts it at the end of the first run.
     fn is_standby_of(&self, active: &Self) -> bool {
-        let (own, other) = (&self.facts, &active.facts);
+        let own = &self.facts;
+        let other = &active.facts;
         let awaits_keys = !self.is_enabled
             && (&own.dns_names, own.port, &own.provisioners)
                 == (&other.dns_names, other.port, &other.provisioners);

@@ -94,7 +94,8 @@ impl UnmanagedCluster<'_> {
     /// # Errors
     /// A sentence that explains reason no configuration can be generated.
     pub fn config(&self) -> Result<Config, String> {
-        let (name, (host, first, status)) = (self.name(), self.members[0]);
+        let name = self.name();
+        let (host, first, status) = self.members[0];
         let refusal = |reason: &str| {
             format!("cannot generate a configuration for cluster {name} on {host}: {reason}")
         };
@@ -115,7 +116,8 @@ impl UnmanagedCluster<'_> {
             self.members.iter().filter_map(|(_, _, status)| version::plain(&status.version));
         let Some(version) = versions.max().filter(|version| version::line(version).is_some())
         else {
-            let (running, known) = (&status.version, version::supported_lines());
+            let running = &status.version;
+            let known = version::supported_lines();
             return Err(refusal(&format!(
                 "it runs etcd {running}, but this provider supports {known}. {route}"
             )));
@@ -159,7 +161,8 @@ impl UnmanagedCluster<'_> {
     /// Uses the node keys in the unit names, so that the units keep their names. Otherwise the
     /// nodes are numbered.
     fn nodes(&self) -> Option<BTreeMap<String, NodeConfig>> {
-        let (mut named, mut numbered) = (BTreeMap::new(), BTreeMap::new());
+        let mut named = BTreeMap::new();
+        let mut numbered = BTreeMap::new();
         for (index, (host, unmanaged, _)) in self.members.iter().enumerate() {
             let (advertise, _) = host_and_port(unmanaged.url("initial-advertise-peer-urls")?)?;
             let listens = unmanaged

@@ -43,7 +43,8 @@ impl UnmanagedMember {
     /// variables.
     pub fn new(process: &Process) -> Self {
         let read = read_options(process);
-        let (unreadable, options) = (read.clone().err(), read.unwrap_or_default());
+        let unreadable = read.clone().err();
+        let options = read.unwrap_or_default();
         let get = |name: &str| options.get(name).cloned();
         let urls = get("listen-client-urls").unwrap_or_else(|| "http://localhost:2379".to_owned());
         let is_local = |url: &&str| url.contains("127.0.0.1") || url.contains("localhost");

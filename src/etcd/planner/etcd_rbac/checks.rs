@@ -164,7 +164,8 @@ pub fn check_member(
 }
 
 fn fault(member: &Member, host: &HostFacts) -> Option<String> {
-    let (path, file) = (&member.tls.certificate_file, &member.configuration_file);
+    let path = &member.tls.certificate_file;
+    let file = &member.configuration_file;
     let certificate = host.certificates.get(path);
     if !certificate.is_some_and(|fact| fact.key_matches && fact.common_name == ROOT_USER) {
         return Some(format!("{path} is not a usable certificate with the common name root"));

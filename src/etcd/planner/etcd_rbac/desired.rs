@@ -27,7 +27,8 @@ impl Desired {
     /// password is unknown.
     pub fn read(config: &Config, diagnostics: &mut Diagnostics) -> Option<Self> {
         config.check_maps(diagnostics);
-        let (roles, mut users) = (config.all_roles(), config.all_users());
+        let roles = config.all_roles();
+        let mut users = config.all_users();
         for user in users.known_mut()?.values_mut().filter_map(Attr::known_mut) {
             user.password = Attr::Null;
         }

@@ -25,7 +25,8 @@ impl Config {
 /// Returns `None` for keys that are not UTF-8. No configuration can express them, so they are
 /// reported as drift.
 fn permission_block(Permission { keys, access }: &Permission) -> Option<PermissionConfig> {
-    let (mut key, mut range_end) = (None, None);
+    let mut key = None;
+    let mut range_end = None;
     if keys.prefix().is_none() {
         key = Some(str::from_utf8(&keys.key).ok()?);
         range_end = Some(str::from_utf8(&keys.range_end).ok()?).filter(|end| !end.is_empty());

@@ -37,7 +37,8 @@ impl Config {
     /// Validates the passwords that are known, without quoting them.
     pub fn check_passwords(&self, diagnostics: &mut Diagnostics) {
         for (name, user) in self.all_users().entries() {
-            let (password, version) = (&user.password, &user.password_version);
+            let password = &user.password;
+            let version = &user.password_version;
             check_password(
                 self.user_path(name),
                 password.as_deref().unwrap_or_default(),

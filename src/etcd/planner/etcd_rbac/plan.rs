@@ -23,7 +23,8 @@ pub fn plan(desired: &Desired, observed: &Rules, applied: &Versions) -> Vec<Step
     }
     let none = BTreeSet::new();
     for (name, roles) in &rules.users {
-        let (user, version) = (name.clone(), desired.password_versions.get(name));
+        let user = name.clone();
+        let version = desired.password_versions.get(name);
         let held = observed.users.get(name);
         if held.is_none() {
             let has_password = version.is_some();
@@ -35,7 +36,8 @@ pub fn plan(desired: &Desired, observed: &Rules, applied: &Versions) -> Vec<Step
             });
         }
         for role in roles.symmetric_difference(held.unwrap_or(&none)) {
-            let (user, role) = (name.clone(), role.clone());
+            let user = name.clone();
+            let role = role.clone();
             steps.push(if roles.contains(&role) {
                 Step::GrantRole { user, role }
             } else {
@@ -93,7 +95,8 @@ fn plan_role(
     for permission in desired {
         let same_keys: Vec<&Permission> =
             held().filter(|other| other.keys == permission.keys).collect();
-        let (role, permission) = (name.to_owned(), permission.clone());
+        let role = name.to_owned();
+        let permission = permission.clone();
         if same_keys.iter().any(|other| !permission.access.includes(other.access)) {
             steps.push(Step::Restrict { role, permission });
         } else if !same_keys.contains(&&permission) {
@@ -103,7 +106,8 @@ fn plan_role(
     for extra in
         held().filter(|other| desired.iter().all(|permission| permission.keys != other.keys))
     {
-        let (role, keys) = (name.to_owned(), extra.keys.clone());
+        let role = name.to_owned();
+        let keys = extra.keys.clone();
         steps.push(Step::Revoke { role, keys });
     }
 }

@@ -70,7 +70,8 @@ fn changed_machines(view: &View, diagnostics: &mut Diagnostics) {
 /// Handles the remains of an unfinished creation with different settings. They can be removed
 /// unless the CA has already issued certificates.
 fn unfinished_creation(view: &View, diagnostics: &mut Diagnostics) {
-    let (desired, name) = (&view.desired, &view.desired.name);
+    let desired = &view.desired;
+    let name = &view.desired.name;
     for (key, fact) in &view.observed.hosts {
         let Some(host) = fact.known() else { continue };
         let other = host.journal.as_ref();

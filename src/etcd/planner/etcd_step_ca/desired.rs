@@ -84,7 +84,8 @@ impl Desired {
         archives: &Archives,
         diagnostics: &mut Diagnostics,
     ) -> Option<Self> {
-        let (entries, active) = (&config.common.nodes, config.active_node.or_default());
+        let entries = &config.common.nodes;
+        let active = config.active_node.or_default();
         let mut name = |attribute: AttributeName, text: &str| {
             Name::parse(text)
                 .map_err(|error| {

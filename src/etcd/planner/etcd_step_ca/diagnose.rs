@@ -42,7 +42,8 @@ impl<'a> Expiry<'a> {
                 ("intermediate", ca.intermediate_not_after_ms, has_parent),
                 ("root", ca.root_not_after_ms, false),
             ] {
-                let (host, left_ms) = (&node.host, end_ms - host.now_ms);
+                let left_ms = end_ms - host.now_ms;
+                let host = &node.host;
                 all.extend((end_ms != 0).then_some(Self {
                     host,
                     what,
@@ -111,7 +112,8 @@ pub(super) fn rated_drift(desired: &Desired, observed: &Observed) -> Vec<Problem
     let status = status.map(|status| match observed.hosts.get(&desired.active) {
         Some(Fact::Known(_)) => Problem::repairable(ProblemKind::CaDown, status),
         Some(Fact::Unknown(why)) => {
-            let (active, next) = (desired.label(&desired.active), successor(desired, observed));
+            let active = desired.label(&desired.active);
+            let next = successor(desired, observed);
             Problem::new(
                 ProblemKind::HostsUnreachable,
                 format!("{active} is unreachable ({why}){next}"),
@@ -131,7 +133,8 @@ pub(super) fn successor(desired: &Desired, observed: &Observed) -> String {
 }
 
 pub(super) fn impact(desired: &Desired, key: &NodeKey, observed: &Observed) -> Impact {
-    let (name, label) = (&desired.name, desired.label(key));
+    let name = &desired.name;
+    let label = desired.label(key);
     if *key != desired.active {
         return Impact {
             summary: Some(format!("CA {name} cannot fail over to {label}")),

@@ -144,7 +144,8 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
 /// Brings the keys back to the active node. `Configure`, unlike `Initialise`, never generates a
 /// key.
 fn restoration(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<Finding> {
-    let (node, step_ca) = (|| key.clone(), names::binary());
+    let node = || key.clone();
+    let step_ca = names::binary();
     let mut found = vec![pending(Step::PrepareHost { node: node() })];
     binaries(desired, key, host, &step_ca, &mut found);
     found.push(drift("no node has the CA's keys".to_owned(), Step::RestoreKeys { node: node() }));
@@ -156,7 +157,8 @@ fn restoration(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<Findin
 
 /// The previous tool's unit holds the CA's port, or could take it at boot.
 fn previous_unit(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Finding> {
-    let (node, unit) = (key.clone(), takeover::unit_to_retire(desired, host)?.to_owned());
+    let node = key.clone();
+    let unit = takeover::unit_to_retire(desired, host)?.to_owned();
     let sentence = format!("{unit} of the previous tool is running or enabled");
     Some(drift(sentence, Step::RetirePrevious { node, unit }))
 }
@@ -224,7 +226,8 @@ fn role(
     reconfigured: bool,
     found: &mut Vec<Finding>,
 ) {
-    let (node, signs) = (key.clone(), copies::signs(host));
+    let node = key.clone();
+    let signs = copies::signs(host);
     if *key == desired.active {
         if !signs {
             let sentence = "the node is a standby, but it is configured as active_node".to_owned();
@@ -361,7 +364,8 @@ fn sudo_rules(desired: &Desired, key: &NodeKey, host: &HostFacts, found: &mut Ve
 }
 
 fn unit_file(desired: &Desired, key: &NodeKey, host: &HostFacts, found: &mut Vec<Finding>) {
-    let (file, instance) = (render::file(desired), desired.instance.as_ref());
+    let file = render::file(desired);
+    let instance = desired.instance.as_ref();
     let name = names::unit(instance);
     let sentence = Managed::rendered(&file).or_stricter(0).drift(host).or_else(|| {
         if runs_as_root(desired, host) {

@@ -17,8 +17,8 @@ pub(super) fn check_loss(before: &Desired, nodes: &[String], known: &Observed) -
         .nodes
         .keys()
         .filter(|key| known.host(key).and_then(|host| copies::ca(before, host)).is_some());
-    let (holders, mut diagnostics) =
-        (holders.map(ToString::to_string).collect::<Vec<_>>(), Diagnostics::default());
+    let holders = holders.map(ToString::to_string).collect::<Vec<_>>();
+    let mut diagnostics = Diagnostics::default();
     if !holders.is_empty() && holders.iter().all(|key| nodes.contains(key)) {
         let detail = format!(
             "This run may replace or destroy the machines of nodes {}, and no other host is known \

@@ -25,7 +25,8 @@ pub(super) fn check_names(view: &View<Desired>, diagnostics: &mut Diagnostics) {
 
 /// Checks what a creation would import, and that it has no chain yet.
 pub(super) fn check_creation(view: &View<Desired>, diagnostics: &mut Diagnostics) {
-    let (desired, origin) = (&view.desired, &view.desired.origin);
+    let desired = &view.desired;
+    let origin = &view.desired.origin;
     if origin.intermediate().is_some() {
         diagnostics.error(
             Config::SIGNED_CHAIN,

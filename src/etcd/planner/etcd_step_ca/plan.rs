@@ -12,7 +12,8 @@ pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) 
     if let Some(Diagnostic { summary, .. }) = other_root(desired, observed) {
         return (Vec::new(), vec![summary]);
     }
-    let (mut steps, mut blocked) = (Vec::new(), Vec::new());
+    let mut steps = Vec::new();
+    let mut blocked = Vec::new();
     for key in desired.nodes.keys() {
         let label = desired.label(key);
         match observed.hosts.get(key) {

@@ -233,7 +233,8 @@ impl OnHosts for Desired {
 /// The facts that the forecast assumes for the nodes that the plan has tried to observe. A CA on a
 /// new host decides where the keys come from, so that host does not count as empty.
 fn assumed_facts(view: &View) -> Observed {
-    let (mut observed, assumed) = (view.observed.clone(), finding::with_new_hosts(view));
+    let mut observed = view.observed.clone();
+    let assumed = finding::with_new_hosts(view);
     let has_ca = |host: &HostFacts| {
         host.ca.as_ref().is_some_and(|ca| ca.present)
             || takeover::unit_to_retire(&view.desired, host).is_some()

@@ -19,7 +19,8 @@ pub fn path(ca: &Name) -> String {
 /// The sudoers file, or `None` if no user may issue. sudo matches all arguments, so a user cannot
 /// run any other helper command.
 fn file(desired: &Desired) -> Option<RenderedFile> {
-    let (ca, mut rules) = (&desired.name, String::new());
+    let ca = &desired.name;
+    let mut rules = String::new();
     for (cluster, users) in &desired.may_issue {
         for user in users {
             let _ = writeln!(

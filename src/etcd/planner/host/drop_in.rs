@@ -55,7 +55,8 @@ pub(crate) fn problems(name: &str, host: &HostFacts) -> Vec<Problem> {
     // What systemd has loaded also shows the effect of drop-ins for all units.
     for (unit, fact) in &host.units {
         if let Some(drop_ins) = overriding(fact, host.files.get(&unit_path(unit))) {
-            let (paths, command) = (drop_ins.join(" and "), fact.exec_start.join("; "));
+            let paths = drop_ins.join(" and ");
+            let command = fact.exec_start.join("; ");
             let user = if fact.user.is_empty() { "root" } else { &fact.user };
             let cause = format!("Because of {paths}, the unit starts `{command}` as {user}. ");
             causes.insert(unit, cause);

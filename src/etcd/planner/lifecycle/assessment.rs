@@ -142,7 +142,8 @@ impl<D: OnHosts> Update<D> {
         mut diagnostics: Diagnostics,
     ) -> Assessment {
         if let Some(before) = &self.before {
-            let (nodes, prior) = (&self.configured.nodes, &self.prior.nodes);
+            let nodes = &self.configured.nodes;
+            let prior = &self.prior.nodes;
             let mut uncertain = nodes.uncertain(prior);
             uncertain.extend(self.machines.to_be_replaced());
             let refusal = before.check_machine_loss(&uncertain, &self.refreshed);
@@ -180,7 +181,8 @@ impl<D: OnHosts> Update<D> {
             diagnostics.push(warning);
             return Assessment::without_steps(diagnostics);
         }
-        let (mut steps, mut consent) = (forecast.steps, forecast.consent);
+        let mut steps = forecast.steps;
+        let mut consent = forecast.consent;
         let place = if view.leaves_first() { 0 } else { steps.len() };
         steps.splice(place..place, departures(view));
         steps.splice(0..0, timer_helper::step(&view.desired, &view.observed));
@@ -223,7 +225,8 @@ impl<D: OnHosts> Update<D> {
 /// Unknown values keep the plan from listing its steps, so disruptive steps may run unannounced.
 fn unannounced<D: OnHosts>(name: &str, unknown: &[AttributeName]) -> Diagnostic {
     let names = unknown.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-    let (verb, effect) = (if unknown.len() == 1 { "is" } else { "are" }, D::POSSIBLE_EFFECT);
+    let verb = if unknown.len() == 1 { "is" } else { "are" };
+    let effect = D::POSSIBLE_EFFECT;
     let summary = format!("{}: the steps of this change are not known yet", titled::<D>(name));
     let detail = format!(
         "{names} {verb} known only after apply. The provider will plan the steps during the apply \

@@ -33,7 +33,8 @@ pub(super) fn problems<D: OnHosts>(
 ) -> Vec<Problem> {
     let of_node = |key| {
         let host = observed.host(key).filter(|host| host.now_ms != 0)?;
-        let (node, skew) = (desired.label(key), skew(host.now_ms, period_ms)?);
+        let node = desired.label(key);
+        let skew = skew(host.now_ms, period_ms)?;
         let text = format!("clock of {node} is {skew} this machine's");
         // Without the resource's name, so that Core folds the warnings about one host.
         let problem = Problem::new(ProblemKind::ClockSkew, format!("the {text}"))
@@ -48,7 +49,8 @@ pub(super) fn problems<D: OnHosts>(
 }
 
 fn skew(now_ms: i64, period_ms: &RangeInclusive<i64>) -> Option<String> {
-    let (ahead_ms, behind_ms) = (now_ms - period_ms.end(), period_ms.start() - now_ms);
+    let ahead_ms = now_ms - period_ms.end();
+    let behind_ms = period_ms.start() - now_ms;
     let direction = if ahead_ms > 0 { "ahead of" } else { "behind" };
     let (count, unit) = match ahead_ms.max(behind_ms) / 1000 {
         ..MAX_SKEW_S => return None,

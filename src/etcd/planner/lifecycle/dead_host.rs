@@ -66,7 +66,8 @@ impl Reported {
         logins: &[(&str, String)],
         as_of: AsOf,
     ) -> Option<Diagnostic> {
-        let (mut hosts, mut commands) = (Vec::new(), Vec::new());
+        let mut hosts = Vec::new();
+        let mut commands = Vec::new();
         for (host, login) in logins {
             let left = self.forgotten.entry((*host).to_owned()).or_default();
             if leaves_with.is_some_and(|other| left.contains_key(other)) {

@@ -45,7 +45,8 @@ pub(crate) fn plan<D: OnHosts, S: PartialEq>(
     observed: &Observed,
     find: impl Fn(&NodeKey, &HostFacts) -> Vec<Finding<S>>,
 ) -> (Vec<S>, Vec<String>) {
-    let (mut steps, mut blocked) = (Vec::new(), Vec::new());
+    let mut steps = Vec::new();
+    let mut blocked = Vec::new();
     for key in desired.nodes().keys() {
         match observed.hosts.get(key) {
             Some(Fact::Known(host)) => {

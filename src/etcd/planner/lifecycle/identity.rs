@@ -103,7 +103,8 @@ impl NodeChange<'_> {
 
     /// Whether the facts of the refresh, `known`, may not be those of the node's machine.
     pub fn needs_probe(self, known: &Observed) -> bool {
-        let (was, now) = (self.was, self.now);
+        let was = self.was;
+        let now = self.now;
         (&was.host, was.port, &was.ssh_profile) != (&now.host, now.port, &now.ssh_profile)
             || self.machine().is_replaced
             || (self.machine().is_announced && known.host(self.key).is_none())
@@ -126,7 +127,8 @@ impl NodeChange<'_> {
         probed: &Observed,
         previous: Option<&HostFacts>,
     ) -> NodeIdentity {
-        let (key, keeps_host) = (self.key, self.was.host == self.now.host);
+        let key = self.key;
+        let keeps_host = self.was.host == self.now.host;
         match (NodeIdentity::of(key, probed), probed.host(key)) {
             (NodeIdentity::New, _) if keeps_host && self.machine().is_announced => {
                 NodeIdentity::Rebuilt
@@ -202,13 +204,15 @@ pub fn refuse_unidentified<D: OnHosts>(
 /// Refuses to put a node on the clone of another node's machine, because two machines must not
 /// share a key.
 pub fn refuse_clones<D: OnHosts>(view: &View<D>, new_hosts: &Observed) -> Diagnostics {
-    let (mut observed, mut diagnostics) = (view.observed.clone(), Diagnostics::default());
+    let mut observed = view.observed.clone();
+    let mut diagnostics = Diagnostics::default();
     observed.hosts.extend(new_hosts.hosts.clone());
     for key in new_hosts.hosts.keys() {
         if let NodeIdentity::Cloned(original) = NodeIdentity::of(key, &observed)
             && let Some(clone) = observed.host(key)
         {
-            let (desired, what) = (&view.desired, D::WHAT);
+            let desired = &view.desired;
+            let what = D::WHAT;
             diagnostics
                 .error(
                     NodeConfig::path(key.as_str(), NodeConfig::HOST),

@@ -346,7 +346,8 @@ impl<D: OnHosts> View<D> {
 
 /// Warns that an unfinished creation with the same configuration will be resumed.
 pub(crate) fn warn_resumed<D: OnHosts>(view: &View<D>, diagnostics: &mut Diagnostics) {
-    let (name, config) = (view.desired.name(), view.desired.creation_fingerprint());
+    let name = view.desired.name();
+    let config = view.desired.creation_fingerprint();
     warn_about_resumption(D::WHAT, name, &view.observed.hosts, &config, diagnostics);
 }
 
@@ -428,7 +429,8 @@ pub(crate) fn survivors<D: OnHosts>(before: &D, observed: &Observed) -> Vec<Stri
 
 /// Refuses to create a resource again while a host that was declared lost has it.
 pub fn refuse_survivors<D: OnHosts>(before: &D, observed: &Observed) -> Diagnostics {
-    let (survivors, mut diagnostics) = (survivors(before, observed), Diagnostics::default());
+    let survivors = survivors(before, observed);
+    let mut diagnostics = Diagnostics::default();
     if !survivors.is_empty() {
         diagnostics
             .error(

@@ -73,7 +73,9 @@ impl Repair {
             let fact = host.files.entry(file.path).or_default();
             fact.sha256 = sha256(file.content.as_bytes());
             fact.recorded_sha256.clone_from(&fact.sha256);
-            (fact.mode, fact.user, fact.group) = (file.mode, file.user.into(), file.group.into());
+            fact.mode = file.mode;
+            fact.user = file.user.into();
+            fact.group = file.group.into();
             fact.content = file.unit.then_some(file.content);
         }
     }

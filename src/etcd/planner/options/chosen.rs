@@ -205,7 +205,9 @@ impl Options {
         version: &Version,
         own: &[(&'static str, String)],
     ) -> Vec<(String, String)> {
-        let (mut lines, mut gates, mut last) = (Vec::new(), Vec::new(), BTreeMap::new());
+        let mut lines = Vec::new();
+        let mut gates = Vec::new();
+        let mut last = BTreeMap::new();
         for option in OPTIONS {
             let own = own.iter().find(|(name, _)| *name == option.name);
             let chosen = self.0.get(option.name);

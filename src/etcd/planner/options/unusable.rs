@@ -12,7 +12,8 @@ impl Options {
     /// Collects the options that this patch release of 3.5 would silently ignore.
     pub(crate) fn check_patch(&self, version: &Version, diagnostics: &mut Diagnostics) {
         for option in self.chosen().filter_map(|(name, _)| find(name)) {
-            let (name, first) = (option.name, Version::new(3, 5, option.first_patch));
+            let name = option.name;
+            let first = Version::new(3, 5, option.first_patch);
             if *version < first {
                 diagnostics.error(
                     OptionsConfig::EXTRA_OPTIONS.key(name),

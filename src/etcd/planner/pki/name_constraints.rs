@@ -26,7 +26,8 @@ impl Subtree {
     fn contains(&self, name: &str) -> Option<bool> {
         match (self, name.parse()) {
             (Self::Dns(domain), Err(_)) => {
-                let (name, domain) = (name.to_ascii_lowercase(), domain.to_ascii_lowercase());
+                let name = name.to_ascii_lowercase();
+                let domain = domain.to_ascii_lowercase();
                 Some(
                     domain.is_empty()
                         || name == domain

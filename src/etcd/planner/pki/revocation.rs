@@ -59,7 +59,8 @@ pub fn judge(cluster: &Name, serial: u64, deliveries: &BTreeMap<String, Delivery
         _ => None,
     };
     let failed: Vec<String> = deliveries.iter().filter_map(reason).collect();
-    let (enforced, ignored) = (hosts(&Delivery::Enforced), hosts(&Delivery::Ignored));
+    let enforced = hosts(&Delivery::Enforced);
+    let ignored = hosts(&Delivery::Ignored);
     let absent = hosts(&Delivery::NoMember);
     let instead = "To destroy it without revoking it, apply revoke_on_destroy = false first.";
     let mut diagnostics = Diagnostics::default();

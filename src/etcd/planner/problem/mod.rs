@@ -70,7 +70,8 @@ fn printable(text: &str) -> String {
 
 impl Problem {
     pub fn new(kind: ProblemKind, sentence: impl AsRef<str>) -> Self {
-        let (health, sentence) = (kind.definition().health, printable(sentence.as_ref()));
+        let health = kind.definition().health;
+        let sentence = printable(sentence.as_ref());
         Self { health, sentence, kind, action: None, wording: Wording::default() }
     }
 

@@ -11,8 +11,9 @@ pub(crate) fn credentials(storage: &Storage) -> Option<Credentials> {
 
 /// Warns if AWS KMS would get the region or the access key of another service.
 pub(crate) fn check(storage: &Storage) -> Diagnostics {
-    let (mut diagnostics, keys, s3) =
-        (Diagnostics::default(), &storage.keys, storage.s3.or_default());
+    let mut diagnostics = Diagnostics::default();
+    let keys = &storage.keys;
+    let s3 = storage.s3.or_default();
     if keys.kms_key_id.is_null() || !keys.kms_endpoint.is_null() {
         return diagnostics;
     }

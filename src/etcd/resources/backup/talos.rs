@@ -29,7 +29,8 @@ pub(crate) fn authority(config: &TalosConfig) -> Result<Authority, Diagnostic> {
 
 /// Validates what is known of the block.
 pub(crate) fn check(block: &Attr<TalosConfig>) -> Diagnostics {
-    let (mut inside, mut diagnostics) = (Diagnostics::new(), Diagnostics::new());
+    let mut inside = Diagnostics::new();
+    let mut diagnostics = Diagnostics::new();
     let Some(config) = block.known() else { return diagnostics };
     let has_key = !config.ca_key.is_unknown() && config.missing_secrets().cause().is_none();
     if config.read(&mut inside).is_some() && has_key {
@@ -50,7 +51,8 @@ pub(crate) async fn take(
     to: &Destination,
     storage: &Storage,
 ) -> Result<(Taken, Diagnostics), Diagnostics> {
-    let (authority, mut diagnostics) = (authority(config)?, Diagnostics::new());
+    let authority = authority(config)?;
+    let mut diagnostics = Diagnostics::new();
     let Some((name, talos)) = config.read(&mut diagnostics) else { return Err(diagnostics) };
     let cluster = Cluster::of_talos((name, talos.clone()), std::iter::empty());
     let taking = async {
@@ -59,7 +61,8 @@ pub(crate) async fn take(
         let source =
             Source::find(authority.client()?, &talos.endpoints, &cluster.id, places).await?;
         let progress = Progress::bytes(format!("saving a snapshot of {}", cluster.label()));
-        let (done, for_kms) = (AtomicU64::new(0), kms::credentials(storage));
+        let done = AtomicU64::new(0);
+        let for_kms = kms::credentials(storage);
         let count = |bytes: usize| {
             progress.at(done.fetch_add(bytes as u64, Ordering::Relaxed), Some(source.size_bytes()));
         };

@@ -7,7 +7,8 @@ use clap_complete::{generate, shells};
 use super::{BINARY, arguments::Shell, definition};
 
 pub(super) fn script(shell: Shell) -> Result<String, FromUtf8Error> {
-    let (mut definition, mut script) = (definition(), Vec::new());
+    let mut definition = definition();
+    let mut script = Vec::new();
     match shell {
         Shell::Bash => {
             // The bash script of clap_complete 4.6 completes no flags of subcommands if the

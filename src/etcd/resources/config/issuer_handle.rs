@@ -101,7 +101,8 @@ pub(crate) fn read(issuer: &Attr<IssuerHandle>, diagnostics: &mut Diagnostics) -
 
 /// Warns about the values of an external CA. They may be a placeholder, such as `mock_outputs`.
 pub(crate) fn warn(handle: &IssuerHandle) -> Diagnostics {
-    let (mut diagnostics, urls) = (Diagnostics::new(), handle.urls.to_vec());
+    let mut diagnostics = Diagnostics::new();
+    let urls = handle.urls.to_vec();
     if handle.nodes.known().is_some_and(Vec::is_empty) && !urls.is_empty() {
         for url in urls {
             check_base(IssuerHandle::ATTRIBUTE, &url, &mut diagnostics);

@@ -98,7 +98,8 @@ impl LockedArchive {
         let cut = |error| source::failed(url, error);
         let name = url.rsplit('/').next().unwrap_or_default();
         let progress = Progress::bytes(format!("downloading {name}"));
-        let (mut length, total) = (0, response.content_length());
+        let mut length = 0;
+        let total = response.content_length();
         while let Some(chunk) = response.chunk().await.map_err(cut)? {
             length += chunk.len();
             if length > ARCHIVE_MIB << 20 {

@@ -209,7 +209,8 @@ fn has_any(secrets: &Secrets) -> bool {
 
 /// Secrets of a configuration. Plans and states have none.
 pub(super) fn secrets(config: &Config) -> Secrets {
-    let (ping, rehearsal) = (config.ping.or_default(), config.rehearsal.or_default());
+    let ping = config.ping.or_default();
+    let rehearsal = config.rehearsal.or_default();
     let url = |url: &Attr<String>| url.as_deref().map(|url| word(url).to_owned());
     Secrets {
         proxy: config.proxy.known().map(|proxy| Proxy {
@@ -232,7 +233,8 @@ pub(super) fn secrets(config: &Config) -> Secrets {
 
 /// Reads a configuration, plan or state.
 pub(super) fn read(config: &Config, diagnostics: &mut Diagnostics) -> Read<Desired> {
-    let (nodes, cluster) = (&config.common.nodes, &config.cluster);
+    let nodes = &config.common.nodes;
+    let cluster = &config.cluster;
     if !nodes.is_null() {
         diagnostics.extend(nodes.check());
     }

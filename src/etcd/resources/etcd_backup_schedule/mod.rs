@@ -167,7 +167,8 @@ impl ResourceType for EtcdBackupSchedule {
     ) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
             let Target { hosts, desired, .. } = target;
-            let (subject, location) = (&desired.cluster, desired.location());
+            let subject = &desired.cluster;
+            let location = desired.location();
             match event {
                 // Writes the marker that stops a CA's former hosts. After a failure, a timer does.
                 Event::GenerationRecorded

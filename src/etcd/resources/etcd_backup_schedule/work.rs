@@ -72,7 +72,8 @@ pub(super) async fn certify(
     job: &Job<'_, EtcdBackupSchedule>,
     key: &NodeKey,
 ) -> Result<Ensure, HostError> {
-    let (hosts, files) = (&job.target.hosts, credentials(&job.desired.name));
+    let hosts = &job.target.hosts;
+    let files = credentials(&job.desired.name);
     let authority = talos::authority(&job.config.talos.or_default())?;
     let request = CreateCertificateRequestRequest {
         owner: job.desired.owner(),

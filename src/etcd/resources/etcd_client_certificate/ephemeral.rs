@@ -119,7 +119,8 @@ impl EphemeralCertificate {
                 .with_hint(diagnostics::sentence(hint))
                 .at(Config::CLUSTER)
         };
-        let (issuer, mut found) = (&handle.issuer, Diagnostics::default());
+        let issuer = &handle.issuer;
+        let mut found = Diagnostics::default();
         let name = common_name::read(config.common_name.as_deref(), &cluster.name, &mut found);
         if found.has_errors() {
             return Err(found);

@@ -137,7 +137,8 @@ impl ResourceType for EtcdClientCertificate {
         state: &'a Config,
     ) -> BoxFuture<'a, Result<Diagnostics, Diagnostics>> {
         Box::pin(async move {
-            let (context, on_destroy) = (target.hosts.context(), &state.revoke_on_destroy);
+            let context = target.hosts.context();
+            let on_destroy = &state.revoke_on_destroy;
             let revoked =
                 revocation::revoke(context, on_destroy, &state.cluster, &state.common.id).await?;
             remove_from_hosts::<Self>(target, state, revoked).await.map_err(|mut failure| {

@@ -24,7 +24,8 @@ pub(super) async fn install(
     key: &NodeKey,
     precedes_reload: bool,
 ) -> Result<Ensure, HostError> {
-    let (Target { hosts, ca, .. }, desired) = (job.target, job.desired);
+    let Target { hosts, ca, .. } = job.target;
+    let desired = job.desired;
     let issuer = &desired.issuer;
     // Prefer a copy on the hosts, because the CA may be down and is needed only for signing.
     let root = match issuance::known_root(hosts, issuer, key).await {
@@ -82,7 +83,8 @@ pub(super) async fn issue(
             &config.issuer_password,
         )?,
     };
-    let (hosts, ca) = (&job.target.hosts, &job.target.ca);
+    let hosts = &job.target.hosts;
+    let ca = &job.target.ca;
     // If the CA fails, the path unit keeps watching the current certificate.
     let signed = issuance::obtain(hosts, ca, key, order).await?;
     if desired.reload_unit.is_some() {

@@ -75,7 +75,8 @@ pub(super) async fn probe_hosts(
     consumer: &Consumer,
     successor: &Desired,
 ) -> (Vec<String>, Vec<String>) {
-    let (mut survivors, mut unreachable) = (Vec::new(), Vec::new());
+    let mut survivors = Vec::new();
+    let mut unreachable = Vec::new();
     let Some((state, _)) = registered(context, consumer) else { return (survivors, unreachable) };
     let lost = successor.change.predecessor.iter().flat_map(|lost| &lost.hosts);
     let known: Vec<&String> = successor.nodes.values().map(|node| &node.host).chain(lost).collect();

@@ -36,7 +36,8 @@ pub(super) async fn registered(
     if desired.issuer.is_external() && !desired.issuer.urls.is_empty() {
         return Ok(Vec::new());
     }
-    let (name, mut entries) = (&desired.issuer.name, Vec::new());
+    let name = &desired.issuer.name;
+    let mut entries = Vec::new();
     let mut why = "the issuer has no hosts".to_owned();
     for key in ca.keys() {
         let host = &ca.target(key).host;

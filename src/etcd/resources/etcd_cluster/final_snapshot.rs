@@ -45,7 +45,8 @@ pub(super) fn check(block: &Attr<FinalSnapshot>) -> Diagnostics {
 
 /// Refuses a removal that would leave the only copy of the data in a cache.
 pub(super) fn check_removal(block: &Attr<FinalSnapshot>) -> Diagnostics {
-    let (mut diagnostics, block) = (Diagnostics::default(), block.or_default());
+    let mut diagnostics = Diagnostics::default();
+    let block = block.or_default();
     diagnostics.extend_in(NAME, local_directory::check(&block.local));
     if block.s3.is_null() {
         for diagnostic in &mut diagnostics.0 {
@@ -72,7 +73,8 @@ pub(super) async fn take(
         return Ok(diagnostics);
     };
     let to = snapshot::destination(&block.storage(), &block.local)?;
-    let (handle, name) = (&state.cluster, target.desired.name());
+    let handle = &state.cluster;
+    let name = target.desired.name();
     let taken = snapshot::take(&target.hosts, handle, &to, None, None, FINAL_NAME).await;
     let location = match taken {
         Ok(taken) => taken.location,
@@ -105,6 +107,7 @@ async fn earlier(target: &Target<Desired>, to: &Destination, state: &Config) -> 
     let store = Store::open(to, None, &cluster).await.ok()?;
     let files = store.list().await.ok()?;
     let name = earlier_final_snapshot(&files, target.desired.identity(), now_ms() / 1000)?;
-    let (path, taken) = (store.places().path(&name), instant(name.taken_s * 1000));
+    let path = store.places().path(&name);
+    let taken = instant(name.taken_s * 1000);
     Some(format!("{path} (taken at {taken}; no member could provide a newer one)"))
 }

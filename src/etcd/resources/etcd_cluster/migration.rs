@@ -104,7 +104,8 @@ pub(super) async fn withdraw(
     if plan.steps.is_empty() {
         return Ok(Diagnostics::new());
     }
-    let (what, owner) = (title(&desired), desired.owner());
+    let what = title(&desired);
+    let owner = desired.owner();
     let (locked, _) = session::lock_reached(&target.hosts, &owner, &observed.hosts)
         .await
         .map_err(|error| error.diagnostic(format!("{what} could not start")))?;

@@ -91,7 +91,8 @@ impl ResourceType for EtcdCluster {
     }
 
     fn check_plan(change: &Change<Config>, planned: &Config) -> Diagnostics {
-        let (prior, planned) = (change.prior.restore.or_default(), planned.restore.or_default());
+        let prior = change.prior.restore.or_default();
+        let planned = planned.restore.or_default();
         let mut diagnostics = restore::check_change(&prior, &planned);
         if change.is_creation() {
             diagnostics.extend(change.config.check_default_version());

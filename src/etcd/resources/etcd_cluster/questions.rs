@@ -80,7 +80,8 @@ pub(super) async fn query(
 /// Queries the CA's register for a cluster that is new or seems lost. If the CA does not respond,
 /// signing fails too and reports the cause.
 pub(super) async fn query_ca(target: &Target<Desired>, stage: Stage) -> (Answers, Diagnostics) {
-    let (mut answers, mut warnings) = (Answers::default(), Diagnostics::new());
+    let mut answers = Answers::default();
+    let mut warnings = Diagnostics::new();
     // A CA that does not exist yet has no consumers.
     if stage == Stage::Creation || target.desired.issuer.fingerprint.is_some() {
         answers.registered = registered(target, &mut warnings).await;
@@ -158,7 +159,8 @@ async fn answers(
     target: &Target<Desired>,
     request: impl Fn(&NodeKey) -> ObserveRequest,
 ) -> Observed {
-    let (owner, mut ignored) = (target.desired.owner(), Diagnostics::new());
+    let owner = target.desired.owner();
+    let mut ignored = Diagnostics::new();
     let mut facts = probe(&target.hosts, &owner, request, &mut ignored).await;
     facts.retain(|_, fact| fact.known().is_some());
     Observed::of(facts)
@@ -166,7 +168,8 @@ async fn answers(
 
 /// Checks that the version is available for the architectures of the observed hosts.
 async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Diagnostics) {
-    let (desired, context) = (&target.desired, target.hosts.context());
+    let desired = &target.desired;
+    let context = target.hosts.context();
     let observed = architectures(facts);
     let path = cluster::version_path(&ClusterState::new(desired, &Observed::of(facts.clone())));
     let path = path.unwrap_or_else(|_| vec![desired.version.clone()]);

@@ -32,7 +32,8 @@ pub(super) async fn query(
         return;
     };
     let is_new = matches!(stage, Stage::PlanCreation | Stage::Creation);
-    let (name, place) = (&view.desired.name, Config::RESTORE.member(RestoreConfig::FROM));
+    let name = &view.desired.name;
+    let place = Config::RESTORE.member(RestoreConfig::FROM);
     let in_progress = backup_in_progress(&view.desired, &view.observed);
     if !is_new && (restore.trigger.is_none() || view.desired.change.is_restore_applied) {
         return;

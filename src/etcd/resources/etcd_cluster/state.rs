@@ -40,7 +40,8 @@ pub(super) fn is_outdated(state: &Config) -> bool {
 
 /// Sets the attributes that are derived from the configuration alone.
 pub(super) fn set_derived(state: &mut Config, desired: &Desired) {
-    let (nodes, first) = (desired.nodes.iter(), desired.nodes.keys().next());
+    let nodes = desired.nodes.iter();
+    let first = desired.nodes.keys().next();
     let endpoints = nodes.clone().map(|(_, node)| desired.client_url(node));
     state.version = desired.version.to_string().into();
     state.members = nodes.map(|(key, node)| (key.as_str(), member(desired, key, node))).collect();

@@ -237,7 +237,8 @@ async fn certificates(
         ..ObserveRequest::default()
     };
     let mut found = access.observe(target, request).await.ok()?.certificates;
-    let (server, root) = (found.pop()?, found.pop()?);
+    let server = found.pop()?;
+    let root = found.pop()?;
     Some(Certificates {
         host: target.host.clone(),
         client_url,

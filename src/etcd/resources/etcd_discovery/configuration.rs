@@ -24,8 +24,8 @@ fn block(resource: &Recorded, all: &[Recorded]) -> String {
     let address = format!("{}.{}", resource.kind, label(resource, all));
     let mut schema = schema(&resource.kind).unwrap_or_default();
     // The name comes first, and the settings for a destroy come last.
-    let (common, leading) =
-        (Common::block(), [Common::NAME, Common::NODES].map(AttributeName::as_str));
+    let common = Common::block();
+    let leading = [Common::NAME, Common::NODES].map(AttributeName::as_str);
     schema.block.attributes.sort_by_key(|attribute| {
         (!leading.contains(&attribute.name), common.attribute(attribute.name).is_some())
     });
@@ -85,7 +85,8 @@ fn is_configurable(attribute: &Attribute) -> bool {
 fn reference(name: &str, value: &Value, all: &[Recorded]) -> Option<String> {
     let of_kind = |kind| all.iter().filter(move |resource| resource.kind == kind);
     let resource = if name == IssuerHandle::ATTRIBUTE.as_str() {
-        let (issuer, hosts) = (IssuerHandle::of(value), hosts_in(value));
+        let issuer = IssuerHandle::of(value);
+        let hosts = hosts_in(value);
         of_kind(etcd_step_ca::Desired::KIND).find(|ca| {
             issuer.name.known() == Some(&ca.name)
                 && ca.hosts.iter().any(|host| hosts.contains(host))

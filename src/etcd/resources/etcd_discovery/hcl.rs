@@ -82,10 +82,12 @@ pub(super) fn literal(value: &Value, depth: usize) -> String {
                 return format!("{{ {} }}", members.collect::<Vec<_>>().join(", "));
             }
             let width = members.iter().map(|(name, _)| key(name).len()).max();
-            let (inside, outside) = ("  ".repeat(depth + 1), "  ".repeat(depth));
+            let inside = "  ".repeat(depth + 1);
+            let outside = "  ".repeat(depth);
             let mut text = String::from("{\n");
             for (name, value) in members {
-                let (name, value) = (key(name), literal(value, depth + 1));
+                let name = key(name);
+                let value = literal(value, depth + 1);
                 let _ = writeln!(text, "{inside}{name:<0$} = {value}", width.unwrap_or_default());
             }
             text + &outside + "}"

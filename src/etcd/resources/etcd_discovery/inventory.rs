@@ -132,7 +132,8 @@ impl Inventory {
         for (target, response) in &ledgers {
             let Ok(response) = response else { continue };
             self.has_response = true;
-            let (host, managed) = (&target.host, managed_units(response));
+            let host = &target.host;
+            let managed = managed_units(response);
             self.managed.extend(response.owners.iter().filter_map(Recorded::read));
             self.unmanaged_jobs.extend(response.jobs.iter().map(|job| format!("{host}: {job}")));
             let cas = response.ca_units.iter().filter(|unit| !managed.contains(*unit));
@@ -165,7 +166,8 @@ impl Inventory {
         let members = &self.unmanaged_members;
         let authorities = ledgers.iter().filter_map(|(target, response)| {
             let response = response.as_ref().ok()?;
-            let (mut units, managed) = (response.ca_units.clone(), managed_units(response));
+            let mut units = response.ca_units.clone();
+            let managed = managed_units(response);
             units.retain(|unit| !managed.contains(unit));
             Some(Authorities::inspect(access, target, units, members))
         });

@@ -28,7 +28,8 @@ pub(super) fn add_resources(
     };
     let is_its_ca =
         |resource: &Recorded| adoption.is_some_and(|adoption| adoption.is_done_by(resource));
-    let (mut name, mut number) = (config.common.name.or_default(), 1);
+    let mut name = config.common.name.or_default();
+    let mut number = 1;
     while all.iter().any(|other| {
         other.name == name
             && !is_its_ca(other)

@@ -208,8 +208,8 @@ impl Run<'_> {
     }
 
     async fn check(&self, steps: &[Step]) -> Result<(), Diagnostics> {
-        let (announced, mut diagnostics) =
-            (self.baseline.steps(self.desired), Diagnostics::default());
+        let announced = self.baseline.steps(self.desired);
+        let mut diagnostics = Diagnostics::default();
         if !self.baseline.is_restored {
             check_announced(
                 &self.config.what(),

@@ -91,7 +91,8 @@ impl Resource<Config> for EtcdRbac {
 
     fn plan(&self, change: Change<Config>) -> BoxFuture<'_, Plan<Config>> {
         Box::pin(async move {
-            let (mut planned, mut diagnostics) = (change.planned.clone(), Diagnostics::default());
+            let mut planned = change.planned.clone();
+            let mut diagnostics = Diagnostics::default();
             planned.nodes = change.config.nodes.normalize(&change.prior.nodes);
             planned.reports.clear_drift();
             let what = change.config.what();
@@ -234,7 +235,8 @@ impl EtcdRbac {
         desired: &Desired,
         diagnostics: &mut Diagnostics,
     ) {
-        let (values, announced) = (&change.config, baseline.steps(desired));
+        let values = &change.config;
+        let announced = baseline.steps(desired);
         let is_known = values.cluster.is_wholly_known() && values.nodes.is_wholly_known();
         diagnostics.extend(values.missing_passwords(&announced, baseline.is_restored).warning());
         let mut observed = None;
@@ -246,8 +248,8 @@ impl EtcdRbac {
             observed = self.observe(values).await.ok();
         }
         let created = observed.as_ref().filter(|_| baseline.is_creation);
-        let (rules, what) =
-            (created.map_or(&baseline.rules, |observed| &observed.rules), values.what());
+        let rules = created.map_or(&baseline.rules, |observed| &observed.rules);
+        let what = values.what();
         let steps = plan(desired, rules, &baseline.applied);
         if let Some(observed) = &observed
             && !ready(&self.0.get())
@@ -291,7 +293,8 @@ impl EtcdRbac {
             .config
             .missing_passwords(&baseline.steps(&desired), baseline.is_restored)
             .require()?;
-        let (mut private, mut warnings) = (change.private.clone(), Diagnostics::new());
+        let mut private = change.private.clone();
+        let mut warnings = Diagnostics::new();
         if baseline.is_creation || baseline.is_restored || !baseline.steps(&desired).is_empty() {
             let run = Run {
                 members: Members::of(&ready(&self.0.get())?, &change.planned)?,
@@ -309,7 +312,8 @@ impl EtcdRbac {
     /// Finds the cluster as its own import would, and reads its rules.
     async fn find(&self, target: Import) -> Result<Outcome<Config>, Diagnostics> {
         let found = HostResource::<EtcdCluster>::new(Arc::clone(&self.0)).import(target).await;
-        let (mut cluster, mut diagnostics) = (found.state.unwrap_or_default(), found.diagnostics);
+        let mut cluster = found.state.unwrap_or_default();
+        let mut diagnostics = found.diagnostics;
         if diagnostics.has_errors() {
             return Err(diagnostics);
         }

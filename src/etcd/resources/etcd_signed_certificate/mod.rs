@@ -34,7 +34,8 @@ struct Order {
 
 /// Reads a configuration, which must be known.
 fn order(config: &Config) -> Result<Order, Diagnostics> {
-    let (handle, mut found) = (&config.cluster, Diagnostics::new());
+    let handle = &config.cluster;
+    let mut found = Diagnostics::new();
     let cluster = cluster_handle::identify(handle, &mut found);
     let read = cluster
         .and_then(|cluster| Some((cluster, cluster_handle::read_issuer(handle, &mut found)?)));

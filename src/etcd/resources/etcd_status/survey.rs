@@ -92,7 +92,8 @@ impl Survey {
 
     /// Builds the status report.
     pub(crate) fn fleet(&self) -> Fleet {
-        let (mut clusters, mut authorities) = (Vec::new(), Vec::new());
+        let mut clusters = Vec::new();
+        let mut authorities = Vec::new();
         for (index, (resource, observed)) in self.resources.iter().enumerate() {
             let unknown = self.unknown.get(&index).map(|one| (one.health, vec![one.clone()]));
             match &resource.desired {
@@ -116,7 +117,8 @@ impl Survey {
                 Desired::Schedule(_) | Desired::Client(_) => {}
             }
         }
-        let (mut problems, talos) = (self.unreachable_hosts.clone(), self.talos_clusters());
+        let mut problems = self.unreachable_hosts.clone();
+        let talos = self.talos_clusters();
         // Dependents whose cluster is out of scope have no row to appear in.
         for (id, dependent) in &self.dependents {
             if clusters.iter().all(|cluster| cluster.id != *id) && !talos.contains_key(id) {
@@ -335,7 +337,8 @@ async fn observe(
         results[part.resource]
             .insert(part.key, result.map(|response| facts::from_response(response, &owner)));
     }
-    let (mut observed, mut unknown) = (Vec::new(), BTreeMap::new());
+    let mut observed = Vec::new();
+    let mut unknown = BTreeMap::new();
     for (index, (resource, results)) in resources.iter().zip(results).enumerate() {
         let (facts, problem) = to_facts(resource, results);
         observed.push(Observed::during(facts, started_ms..=now_ms()));

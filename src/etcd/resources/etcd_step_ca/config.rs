@@ -22,7 +22,8 @@ pub(super) fn read(
     diagnostics.extend(bad_nodes);
     let mut unknown = config.unknown_inputs();
     unknown.retain(|name| *name != Common::NODES || !has_bad_nodes);
-    let (mut desired, mut found) = (None, Diagnostics::new());
+    let mut desired = None;
+    let mut found = Diagnostics::new();
     if unknown.is_empty() {
         let certificates = origin::parse(config, &mut found);
         desired = Desired::read(config, &certificates, archives, &mut found);

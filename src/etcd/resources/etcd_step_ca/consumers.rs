@@ -39,7 +39,8 @@ pub(super) async fn release(
     context: &Arc<Context>,
     target: &Target<Desired>,
 ) -> Result<Diagnostics, Diagnostics> {
-    let (mut served, mut diagnostics) = (Vec::new(), Diagnostics::new());
+    let mut served = Vec::new();
+    let mut diagnostics = Diagnostics::new();
     for consumer in registered(target).await.0 {
         if has_left(context, &consumer).await {
             continue;
@@ -72,7 +73,9 @@ pub(super) async fn are_unfinished(target: &Target<Desired>) -> bool {
 /// those have answered.
 async fn registered(target: &Target<Desired>) -> (Vec<Consumer>, bool) {
     let Target { hosts, desired, .. } = target;
-    let (mut consumers, mut known, mut is_complete) = (Vec::new(), BTreeSet::new(), true);
+    let mut consumers = Vec::new();
+    let mut known = BTreeSet::new();
+    let mut is_complete = true;
     for key in hosts.keys() {
         let Ok(response) = hosts.observe(key, observe::request(desired)).await else {
             is_complete = false;

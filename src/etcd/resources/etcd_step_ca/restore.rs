@@ -90,7 +90,8 @@ pub(super) async fn seal(
     let backup = find(desired, config)
         .await
         .map_err(|error| HostError::refused(error.to_string(), error.hint()))?;
-    let ((content, feeding), mut archive) = (backup.read().await?, Vec::with_capacity(MAX_BYTES));
+    let (content, feeding) = backup.read().await?;
+    let mut archive = Vec::with_capacity(MAX_BYTES);
     let read = content.take(MAX_BYTES as u64).read_to_end(&mut archive).await;
     let archive = Zeroizing::new(archive);
     if let Some(why) = feeding

@@ -109,7 +109,8 @@ impl CaWork<'_> {
 
     /// The symlink that the unit starts on the host of a node.
     fn link(&self, key: &NodeKey) -> &'static str {
-        let (last, instance) = (lock_ignoring_poison(&self.last), self.desired.instance.as_ref());
+        let last = lock_ignoring_poison(&self.last);
+        let instance = self.desired.instance.as_ref();
         let host = last.host(key);
         host.map_or(planner_ca::LINK, |host| planner_ca::link(instance, host))
     }

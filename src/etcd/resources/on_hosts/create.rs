@@ -44,7 +44,8 @@ pub(super) async fn recreate<K: ResourceType>(
     setup: &Setup,
     change: &Change<K::Config>,
 ) -> Option<Result<Outcome<K::Config>, Diagnostics>> {
-    let (context, ignored) = (ready(setup).ok()?, &mut Diagnostics::new());
+    let context = ready(setup).ok()?;
+    let ignored = &mut Diagnostics::new();
     let [mut stored, planned] =
         [&change.prior, &change.planned].map(|values| K::read(values, &context.archives, ignored));
     let (before, desired) = stored.desired.zip(planned.desired)?;
@@ -149,7 +150,8 @@ async fn create_locked<K: ResourceType>(
     // The lock's previous holder may have created the resource meanwhile.
     let view = admitted::<K>(target, change).await?;
     let hosts = &target.hosts;
-    let (owner, fingerprint) = (target.desired.owner(), view.desired.creation_fingerprint());
+    let owner = target.desired.owner();
+    let fingerprint = view.desired.creation_fingerprint();
     let start_failed = |error| reservation::start_failed(&target.desired, &error);
     let id = session::settle_id(hosts, &view.observed.hosts, &owner, &fingerprint)
         .await

@@ -20,7 +20,8 @@ pub(super) async fn plan<K: ResourceType>(
     setup: &Setup,
     current: &Current<K::Config>,
 ) -> Diagnostics {
-    let (state, known) = (&current.state, Observed::stored(&current.private));
+    let state = &current.state;
+    let known = Observed::stored(&current.private);
     let mut diagnostics = check::<K>(state);
     diagnostics.extend(generation::check::<K>(
         state,
@@ -118,7 +119,8 @@ pub(crate) async fn remove_from_hosts<K: ResourceType>(
             locked.release().await;
         }
         Err(error) => {
-            let (what, name) = (K::Desired::WHAT, desired.name());
+            let what = K::Desired::WHAT;
+            let name = desired.name();
             diagnostics.push(error.diagnostic(format!("Removal of {what} {name} could not start")));
         }
     }

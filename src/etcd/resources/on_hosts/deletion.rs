@@ -46,8 +46,8 @@ pub(crate) async fn remove(
     holds: &str,
 ) -> Diagnostics {
     let owner = &desired.owner();
-    let (id, limit) =
-        (state.id.as_deref().unwrap_or_default(), state.timeouts.limit(Operation::Delete));
+    let id = state.id.as_deref().unwrap_or_default();
+    let limit = state.timeouts.limit(Operation::Delete);
     let delete_data = state.delete_data.is_true();
     let forget = state.forget_unreachable.is_true();
     let removals = hosts.keys().map(|key| {
@@ -61,7 +61,8 @@ pub(crate) async fn remove(
         async move { (key, tokio::time::timeout(limit, removal).await) }
     });
     let mut diagnostics = Diagnostics::new();
-    let (mut kept, mut forgotten) = (Vec::new(), Vec::new());
+    let mut kept = Vec::new();
+    let mut forgotten = Vec::new();
     for (key, removal) in join_all(removals).await {
         let host = hosts.target(key).host.as_str();
         match removal {

@@ -70,7 +70,8 @@ pub(super) fn check<K: ResourceType>(
     if age.missed().is_none() {
         return Diagnostics::new();
     }
-    let (name, hosts) = (state.common().name.or_default(), identity::hosts(state.common()));
+    let name = state.common().name.or_default();
+    let hosts = identity::hosts(state.common());
     age.check(&titled::<K::Desired>(&name), &format!("{name}@{hosts}"), digests)
 }
 
@@ -102,7 +103,8 @@ pub(super) async fn record<K: ResourceType>(
     observed: &Observed,
     number: u32,
 ) {
-    let (hosts, owner) = (&target.hosts, target.desired.owner());
+    let hosts = &target.hosts;
+    let owner = target.desired.owner();
     let generation = Generation {
         id: id.to_owned(),
         number,
@@ -124,7 +126,8 @@ pub(super) async fn record<K: ResourceType>(
         if !host.other_timer_helper.is_empty() {
             items.push(Item { item: Some(item::Item::TimerHelper(TimerHelper {})) });
         }
-        let (owner, id) = (owner.clone(), id.to_owned());
+        let owner = owner.clone();
+        let id = id.to_owned();
         Some(ensure(hosts, key, EnsureRequest { owner, id, items, ..EnsureRequest::default() }))
     };
     for result in join_all(hosts.keys().filter_map(record)).await {

@@ -22,7 +22,8 @@ pub(crate) fn of(state: &Common) -> Value {
     if state.nodes.is_unknown {
         return Value::Null;
     }
-    let (name, hosts) = (state.name.clone(), hosts(state).into());
+    let name = state.name.clone();
+    let hosts = hosts(state).into();
     Identity { name, hosts }.to_value()
 }
 

@@ -146,7 +146,8 @@ pub(crate) fn recorded(schema: &Schema, id: &str, manifest: &str) -> Option<Valu
     // Only the provider sets these, and a host must not choose the pinned keys or logins of others.
     Config::edit(&mut state, |state| {
         state.common.id = id.into();
-        (state.common.host_keys, state.common.generation) = (Attr::Null, Attr::Null);
+        state.common.host_keys = Attr::Null;
+        state.common.generation = Attr::Null;
         if let Some(handle) = state.cluster.known_mut() {
             handle.ssh = Attr::Null;
         }

@@ -40,7 +40,8 @@ pub(crate) async fn check_joining<K: ResourceType>(
         };
         (key, result)
     });
-    let (mut facts, started_ms) = (Facts::new(), now_ms());
+    let mut facts = Facts::new();
+    let started_ms = now_ms();
     for (key, result) in join_all(probes).await {
         match result {
             Ok(response) => {

@@ -301,7 +301,8 @@ pub(crate) struct Job<'a, K: ResourceType> {
 impl<K: ResourceType> Job<'_, K> {
     /// Closes the journal of its creation on the host of a node.
     pub(crate) async fn claim(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        let (owner, id) = (self.desired.owner(), self.desired.id());
+        let owner = self.desired.owner();
+        let id = self.desired.id();
         session::clear(&self.target.hosts, key, &owner, id).await
     }
 }
@@ -378,7 +379,8 @@ fn record<K: ResourceType>(
     by: Observer,
 ) {
     K::set_observed(state, desired, observed, by);
-    let (drift, status) = (all_drift(desired, observed), desired.status(observed));
+    let drift = all_drift(desired, observed);
+    let status = desired.status(observed);
     report(&mut state.common_mut().reports, &drift, &status);
     let problems = problems::attribute(desired, observed);
     state.common_mut().problems =

@@ -107,11 +107,12 @@ pub(crate) fn warn_unobserved<D: OnHosts>(
     failures: &[HostError],
 ) -> Diagnostics {
     let what = titled::<D>(view.desired.name().as_str());
-    let (mut diagnostics, mut warnings) = (Diagnostics::new(), Vec::new());
+    let mut diagnostics = Diagnostics::new();
+    let mut warnings = Vec::new();
     for (key, fact) in &view.observed.hosts {
         let Fact::Unknown(why) = fact else { continue };
-        let (target, error) =
-            (hosts.target(key), failures.iter().find(|error| error.key() == Some(key)));
+        let target = hosts.target(key);
+        let error = failures.iter().find(|error| error.key() == Some(key));
         let host = target.host.as_str();
         let Some(error) = error.filter(|error| !error.is_unreachable()) else {
             let impact = view.desired.impact(key, &view.observed);
@@ -122,8 +123,8 @@ pub(crate) fn warn_unobserved<D: OnHosts>(
                 .extend(warning.map(|one| (host, one.at(NODES.key(key.as_str())).with_hint(hint))));
             continue;
         };
-        let (is_broken, is_wrong_key) =
-            (error.is_broken() || error.is_read_only_key(), error.is_wrong_key());
+        let is_broken = error.is_broken() || error.is_read_only_key();
+        let is_wrong_key = error.is_wrong_key();
         let mut diagnostic = error.diagnostic(if is_wrong_key {
             format!("{what}: host {host} of node \"{key}\" presented an unexpected host key")
         } else if is_broken {

@@ -37,7 +37,8 @@ pub(super) async fn plan<K: ResourceType>(
     setup: &Setup,
     change: Change<K::Config>,
 ) -> Plan<K::Config> {
-    let (mut draft, mut private) = (Draft::<K>::read(setup, &change), change.private.clone());
+    let mut draft = Draft::<K>::read(setup, &change);
+    let mut private = change.private.clone();
     reservation::note::<K::Desired>(setup, change.prior.common());
     match Observed::load(&private) {
         _ if change.is_creation() => draft.plan_creation().await,
@@ -73,11 +74,14 @@ struct Draft<'a, K: ResourceType> {
 impl<'a, K: ResourceType> Draft<'a, K> {
     /// Applies the defaults, and validates the result.
     fn read(setup: &'a Setup, change: &'a Change<K::Config>) -> Self {
-        let (mut planned, archives) = (change.planned.clone(), known_archives(setup));
-        let (stored, configured) = (change.prior.common(), change.config.common());
+        let mut planned = change.planned.clone();
+        let archives = known_archives(setup);
+        let stored = change.prior.common();
+        let configured = change.config.common();
         planned.common_mut().nodes = configured.nodes.normalize(&stored.nodes);
         K::complete(change, &mut planned, &archives);
-        let (mut diagnostics, mut of_state) = (Diagnostics::new(), Diagnostics::new());
+        let mut diagnostics = Diagnostics::new();
+        let mut of_state = Diagnostics::new();
         let read = K::read(&planned, &archives, &mut diagnostics);
         if diagnostics.iter().any(|diagnostic| diagnostic.is_error_if_new) && !change.is_creation()
         {
@@ -89,7 +93,8 @@ impl<'a, K: ResourceType> Draft<'a, K> {
     }
 
     async fn plan_creation(&mut self) {
-        let (setup, planned) = (self.setup, &mut self.planned);
+        let setup = self.setup;
+        let planned = &mut self.planned;
         let protected = reservation::check_replacement::<K::Desired>(setup, &self.change.private);
         if protected.has_errors() {
             return self.diagnostics.extend(protected);
@@ -177,7 +182,8 @@ impl<'a, K: ResourceType> Draft<'a, K> {
         let Some(target @ Target { hosts, desired, .. }) = &self.target(&view.desired) else {
             return;
         };
-        let (Self { change, planned, diagnostics, .. }, owner) = (self, desired.owner());
+        let Self { change, planned, diagnostics, .. } = self;
+        let owner = desired.owner();
         let request = |key: &_| K::request(desired, key, Stage::PlanCreation);
         let timed = async {
             let started_ms = now_ms();
@@ -201,7 +207,8 @@ impl<'a, K: ResourceType> Draft<'a, K> {
         }
         view.may_hide_deposed = !hosts.context().has_refreshed.load(Ordering::Relaxed)
             && change.config.to_value().is_wholly_known();
-        (view.observed, view.answers) = (Observed::of(facts), answers);
+        view.observed = Observed::of(facts);
+        view.answers = answers;
         diagnostics.extend(clock::warn(desired, &view.observed, &period_ms));
         diagnostics.extend(warnings);
         K::query(target, Stage::PlanCreation, view, &change.config, planned, diagnostics).await;
@@ -210,7 +217,8 @@ impl<'a, K: ResourceType> Draft<'a, K> {
 
     /// The target to query, if the provider is configured. Reports invalid SSH settings.
     fn target(&mut self, desired: &K::Desired) -> Option<Target<K::Desired>> {
-        let (context, read) = (ready(self.setup).ok()?, &self.read);
+        let context = ready(self.setup).ok()?;
+        let read = &self.read;
         let target = Target::new(&context, &read.nodes, read.issuer.as_ref(), desired.clone());
         let target = target.map_err(|found| self.diagnostics.extend(found)).ok()?;
         Some(if context.has_refreshed.load(Ordering::Relaxed) { target.hurried() } else { target })

@@ -90,8 +90,10 @@ pub(super) async fn record<K: ResourceType>(
     let Ok(target) = ready(setup).and_then(|context| Target::read::<K>(&context, state)) else {
         return;
     };
-    let (hosts, desired) = (&target.hosts, &target.desired.clone().with_previous(&target.desired));
-    let (mut observed, mut writes) = (Observed::stored(&outcome.private), Vec::new());
+    let hosts = &target.hosts;
+    let desired = &target.desired.clone().with_previous(&target.desired);
+    let mut observed = Observed::stored(&outcome.private);
+    let mut writes = Vec::new();
     for (key, host) in
         installed(&mut observed.hosts).filter(|(key, _)| desired.nodes().contains_key(*key))
     {

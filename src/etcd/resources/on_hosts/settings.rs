@@ -37,8 +37,10 @@ pub(super) fn with_settings<M: Hosted>(prior: &M, planned: &M) -> M {
 /// Whether a plan changes nothing but the settings and the reports.
 pub(super) fn is_unchanged<M: Hosted>(prior: &M, planned: &M) -> bool {
     let mut state = with_settings(prior, planned);
-    let (common, reported) = (state.common_mut(), planned.common());
-    (common.reports, common.generation) = (reported.reports.clone(), reported.generation.clone());
+    let common = state.common_mut();
+    let reported = planned.common();
+    common.reports = reported.reports.clone();
+    common.generation = reported.generation.clone();
     state == *planned
 }
 

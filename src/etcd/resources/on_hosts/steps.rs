@@ -68,7 +68,8 @@ impl<K: Steps> Work for StepRunner<'_, K> {
             if lost.is_some_and(|lost| {
                 down.all(|key| lost.contains(key) && view.known.host(key).is_none())
             }) {
-                (failure, blocked) = (None, Vec::new());
+                failure = None;
+                blocked = Vec::new();
             }
             steps.retain(|step| announced.is_some() || !K::is_claim(step));
             // Apply the change to reachable hosts before waiting for the rest, so that a dead host

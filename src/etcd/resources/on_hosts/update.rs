@@ -193,7 +193,8 @@ async fn try_update<K: ResourceType>(
         .await
         .map_err(|error| error.diagnostic(format!("{what} could not start")))?;
 
-    let (leaving, known) = (leaving::<K>(&context, change, desired), view.known.clone());
+    let leaving = leaving::<K>(&context, change, desired);
+    let known = view.known.clone();
     let limits = context.limits(change.planned.common().timeouts.limit(Operation::Update));
     let is_repair = view.is_repair();
     let of_steps = Mutex::default();

@@ -90,7 +90,8 @@ impl Provisioner {
         if let Some(signer) = signers.get(&id) {
             return Ok(Arc::clone(signer));
         }
-        let (encrypted, password) = (self.encrypted_key(hosts, key).await?, self.password.clone());
+        let encrypted = self.encrypted_key(hosts, key).await?;
+        let password = self.password.clone();
         let signer =
             tokio::task::spawn_blocking(move || Signer::decrypt(&encrypted, password.expose()))
                 .await;

@@ -75,10 +75,12 @@ pub(crate) async fn revoke(
         let detail = format!("The ID \"{id}\" in the state is not a serial number.");
         Diagnostic::error("Cannot revoke the certificate", detail)
     })?;
-    let (handle, mut invalid) = (cluster, Diagnostics::new());
+    let handle = cluster;
+    let mut invalid = Diagnostics::new();
     let cluster = cluster_handle::identify(handle, &mut invalid).ok_or(invalid)?;
     let hosts = Hosts::known(context, &ssh::member_nodes(&context.logins, handle)?)?;
-    let (hosts, cluster) = (&hosts, &cluster);
+    let hosts = &hosts;
+    let cluster = &cluster;
     let deliveries = hosts.keys().map(|key| async move {
         let delivery = tokio::time::timeout(TIMEOUT, deliver(hosts, key, cluster, serial)).await;
         let delivery = match delivery {
@@ -102,7 +104,8 @@ pub(crate) async fn revoke(
         return Err(found);
     }
     let enforced = deliveries.values().filter(|delivery| **delivery == Delivery::Enforced);
-    let (enforced, members) = (enforced.count(), deliveries.len());
+    let enforced = enforced.count();
+    let members = deliveries.len();
     if enforced > 0 {
         let detail = format!(
             "Serial number {serial:016x} is revoked on {enforced} of {members} members of cluster \

@@ -100,7 +100,8 @@ pub(crate) async fn install(
     } else {
         let step = step.await?;
         let (of_main, of_step) = tokio::join!(Box::pin(main.download()), Box::pin(step.download()));
-        let (of_main, of_step) = (of_main?, of_step?);
+        let of_main = of_main?;
+        let of_step = of_step?;
         // step comes first, because it is the dictionary for the main archive.
         let of_step = match of_step {
             Some(response) => response,
@@ -313,7 +314,8 @@ impl<'a> Route<'a> {
     }
 
     fn log(&self, route: &str, response: &InstallResponse) {
-        let (node, archive) = (self.key.as_str(), self.release.file_name());
+        let node = self.key.as_str();
+        let archive = self.release.file_name();
         let error = host::sanitize(&response.transfer_error);
         if response.binaries.is_empty() {
             warn!(node, archive, route, error, "falling back to another route for the archive");

@@ -27,7 +27,8 @@ pub(crate) async fn observe_hosts(
             (key.clone(), result)
         }
     });
-    let (mut facts, mut errors) = (Facts::new(), Vec::new());
+    let mut facts = Facts::new();
+    let mut errors = Vec::new();
     for (key, result) in join_all(queries).await {
         let fact = match result {
             Ok(Ok(response)) => Fact::Known(facts::from_response(response, owner)),

@@ -118,7 +118,8 @@ pub(crate) fn writing(
     planned: Vec<planner::host::item::Item>,
     manifest: Option<String>,
 ) -> EnsureRequest {
-    let (owner, id) = (desired.owner(), desired.id().to_owned());
+    let owner = desired.owner();
+    let id = desired.id().to_owned();
     EnsureRequest { owner, id, items: items(planned), manifest, ..EnsureRequest::default() }
 }
 

@@ -30,7 +30,8 @@ impl Records<'_> {
         backup: &Manifest,
     ) -> Result<Saved, Error> {
         let all = RecordName::all(&catalogue.files, &backup.client_name);
-        let (source, mut saved) = (ClusterIdentity::parse(&backup.cluster_id), Saved::default());
+        let source = ClusterIdentity::parse(&backup.cluster_id);
+        let mut saved = Saved::default();
         let mut usable = all.clone();
         usable.retain(|name| {
             name.history() == source || !catalogue.is_abandoned(name.history(), lineage)

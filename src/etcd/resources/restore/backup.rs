@@ -206,14 +206,16 @@ impl Backup {
                 Box::new(|| Ok(Box::new(whole)))
             }
             Key::Identity(identity) => {
-                let (pieces, identity) = (self.pieces().await?, identity.clone());
+                let pieces = self.pieces().await?;
+                let identity = identity.clone();
                 Box::new(move || {
                     let opened = Opened::new(pieces, &identity);
                     opened.map(|opened| Box::new(opened) as _).map_err(|error| error.to_string())
                 })
             }
             Key::Salted(passphrase) => {
-                let (pieces, passphrase) = (self.pieces().await?, passphrase.clone());
+                let pieces = self.pieces().await?;
+                let passphrase = passphrase.clone();
                 Box::new(move || {
                     Salted::new(store::Pieces::new(pieces), &passphrase)
                         .map(|opened| Box::new(opened) as _)
@@ -228,7 +230,8 @@ impl Backup {
         let is_offline = self.offline_sha256.is_some();
         let (reader, mut writer) = duplex(CHUNK_BYTES);
         let feeding = tokio::task::spawn_blocking(move || {
-            let (mut content, mut piece) = (content()?, vec![0; CHUNK_BYTES]);
+            let mut content = content()?;
+            let mut piece = vec![0; CHUNK_BYTES];
             if is_offline {
                 content = Box::new(WithChecksum::new(content));
             }
@@ -263,7 +266,8 @@ impl Backup {
         match &self.place {
             Place::Bucket { bucket, path } => bucket.pieces(path).await,
             Place::File(path) => {
-                let ((sender, pieces), path) = (mpsc::channel(4), path.clone());
+                let (sender, pieces) = mpsc::channel(4);
+                let path = path.clone();
                 tokio::task::spawn_blocking(move || {
                     if let Err(error) = read_file(&path, &sender) {
                         let _ = sender.blocking_send(Err(error));
@@ -325,7 +329,8 @@ fn unreadable(path: &Path, error: &io::Error) -> store::Error {
 
 /// The first bytes of a file, and its total size.
 fn file_head(path: &Path) -> io::Result<(Vec<u8>, u64)> {
-    let (file, mut head) = (std::fs::File::open(path)?, Vec::new());
+    let file = std::fs::File::open(path)?;
+    let mut head = Vec::new();
     let size = file.metadata()?.len();
     file.take(CHUNK_BYTES as u64).read_to_end(&mut head)?;
     Ok((head, size))

@@ -80,8 +80,9 @@ pub(crate) enum Error {
 impl Error {
     /// A warning if the backup `may_appear` before it is needed, and otherwise an error.
     pub(crate) fn diagnostic(&self, may_appear: bool) -> Diagnostic {
-        let (cause, hint, (summary, attribute)) =
-            (sentence(&self.to_string()), self.hint(), self.headline());
+        let cause = sentence(&self.to_string());
+        let hint = self.hint();
+        let (summary, attribute) = self.headline();
         let diagnostic = if may_appear && !self.is_permanent() {
             Diagnostic::warning(summary, format!("{cause} {hint}").trim())
         } else {
@@ -244,7 +245,8 @@ async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Res
         return Box::pin(etcd_ansible::open(&keys, place, &name)).await;
     }
     let choice = choice?;
-    let (name, snapshot) = (choice.name(), choice.snapshot.snapshot());
+    let name = choice.name();
+    let snapshot = choice.snapshot.snapshot();
     let manifest =
         bucket.read(&format!("{folder}{}", choice.snapshot.manifest()), MAX_MANIFEST_BYTES).await?;
     let manifest = read_manifest(&manifest, &snapshot)?;

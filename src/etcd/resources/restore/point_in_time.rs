@@ -131,7 +131,8 @@ impl Deltas<'_> {
         folder: &str,
         entry: &Entry,
     ) -> Result<Backup, Error> {
-        let (name, path) = (entry.path(), format!("{folder}{}", entry.manifest()));
+        let name = entry.path();
+        let path = format!("{folder}{}", entry.manifest());
         let listed = path.strip_prefix(&self.folder);
         let manifest = if listed.is_some_and(|path| paths.contains(path)) {
             Some(read_manifest(&self.bucket.read(&path, MAX_MANIFEST_BYTES).await?, &name)?)

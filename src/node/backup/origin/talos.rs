@@ -30,11 +30,13 @@ pub(in crate::backup) async fn find(
         }
     };
     let files = credentials(&job.name);
-    let (certificate, key) = (read(&files.certificate_file)?, read(&files.key_file)?);
+    let certificate = read(&files.certificate_file)?;
+    let key = read(&files.key_file)?;
     let api =
         Api::new(talos.root_pem.as_bytes(), certificate.expose(), key.expose()).map_err(failure)?;
     let bucket = open(job, secrets.writing.as_ref()).await.map_err(store_failure)?;
-    let (folder, directory) = (&job.folder(), directory(root, job));
+    let folder = &job.folder();
+    let directory = directory(root, job);
     let places = Places { bucket: bucket.as_ref(), folder, directory: directory.as_ref() };
     Source::find(api, &talos.endpoints, &job.cluster_id, places).await.map_err(failure)
 }
@@ -48,8 +50,8 @@ pub(super) async fn take(
     let tracker = Tracker::new(job.cluster.as_str(), source.size_bytes());
     let draft = Manifest::draft(job.cluster.as_str(), "", "", clock::now_ms());
     let draft = Manifest { compression: job.compression, ..draft };
-    let (keys, count) =
-        ((&job.encryption, secrets.encrypting(&job.encryption)), |n| tracker.add(n));
+    let keys = (&job.encryption, secrets.encrypting(&job.encryption));
+    let count = |n| tracker.add(n);
     source.back_up(places, job.name.as_str(), keys, draft, count).await.map_err(failure)
 }
 

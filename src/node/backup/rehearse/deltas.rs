@@ -61,7 +61,8 @@ impl RestoreTest<'_> {
         recovery: &Recovery,
     ) -> Result<String, Failed> {
         let (sender, pieces) = mpsc::channel(4);
-        let (snapshot, revision) = (self.snapshot(), recovery.revision);
+        let snapshot = self.snapshot();
+        let revision = recovery.revision;
         let replayed = spawn_blocking(move || {
             recover(&snapshot, BufReader::new(Pieces::new(pieces)), revision, |_| {})
         });
@@ -87,7 +88,8 @@ impl RestoreTest<'_> {
         recovery: &Recovery,
         sender: Sender,
     ) -> Result<(), Failed> {
-        let (folder, clients) = (chain::folder(self.job), store::KmsClients::default());
+        let folder = chain::folder(self.job);
+        let clients = store::KmsClients::default();
         for delta in &recovery.deltas {
             let path = format!("{folder}{}", delta.manifest());
             let manifest = match bucket.read(&path, MAX_MANIFEST_BYTES).await {
@@ -101,8 +103,8 @@ impl RestoreTest<'_> {
             };
             let identity = identity(self.job, secrets, &clients, &manifest).await?;
             let path = format!("{folder}{}", delta.path());
-            let (pieces, sender) =
-                (bucket.pieces(&path).await.map_err(store_failure)?, sender.clone());
+            let pieces = bucket.pieces(&path).await.map_err(store_failure)?;
+            let sender = sender.clone();
             let copied = spawn_blocking(move || {
                 let identity = String::from_utf8_lossy(identity.expose());
                 let content = Opened::new(pieces, &identity).map_err(|error| error.to_string())?;

@@ -119,7 +119,9 @@ fn lock_all(root: &Root) -> Result<Locked, Failed> {
         "a drain since {} (a reboot or `{TIMER_HELPER} resume` on that host ends it)",
         rfc3339(clock::now_ms())
     );
-    let (mut locks, mut up, mut down) = (Vec::new(), Vec::new(), Vec::new());
+    let mut locks = Vec::new();
+    let mut up = Vec::new();
+    let mut down = Vec::new();
     for member in members::all(root)? {
         locks.push(member.lock(root, &holder)?);
         if member.is_up()? { &mut up } else { &mut down }.push(member);
@@ -192,7 +194,8 @@ async fn take_lease(root: &Root, running: &Running) -> Result<(), Outcome> {
 async fn stop_all(root: &Root, running: &[Running], down: &[Member]) -> Result<(), Outcome> {
     let units: Vec<String> =
         running.iter().map(|one| &one.member).chain(down).map(Member::unit).collect();
-    let (at, down) = (root.clone(), down.to_vec());
+    let at = root.clone();
+    let down = down.to_vec();
     blocking("drain", move || {
         start_guard::install(&at, &units)?;
         for member in &down {
@@ -205,7 +208,8 @@ async fn stop_all(root: &Root, running: &[Running], down: &[Member]) -> Result<(
     })
     .await?;
     let stops = running.iter().map(|one| {
-        let (member, version) = (one.member.clone(), one.fact.version.clone());
+        let member = one.member.clone();
+        let version = one.fact.version.clone();
         blocking("drain", move || member.stop(&version))
     });
     join_all(stops).await.into_iter().collect::<Result<(), _>>()?;

@@ -49,7 +49,8 @@ const HEALTH_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// Stops all members on this host, if their clusters can spare them. Retries for `wait`.
 pub(crate) async fn drain(wait: Option<Duration>) -> Result<String, String> {
-    let (root, started) = (Root::host(), Instant::now());
+    let root = Root::host();
+    let started = Instant::now();
     let mut reported = String::new();
     loop {
         let at = root.clone();
@@ -96,10 +97,8 @@ fn start_attempt(root: &Root) -> Result<Outcome, Failed> {
     end_unit()?;
     let _ = fs::remove_file(root.at(OUTCOME));
     let binary = env::current_exe().map_err(|error| Failed::internal("drain", error))?;
-    let (name, timeout) = (
-        format!("--unit={UNIT}"),
-        format!("--property=TimeoutStartSec={}", ATTEMPT_TIMEOUT.as_secs()),
-    );
+    let name = format!("--unit={UNIT}");
+    let timeout = format!("--property=TimeoutStartSec={}", ATTEMPT_TIMEOUT.as_secs());
     let arguments = [
         &name,
         "--description=Keep the etcd members on this host drained",
@@ -155,12 +154,14 @@ pub(crate) async fn resume(wait: Option<Duration>) -> Result<String, String> {
     let started = Instant::now();
     let mut pending: Vec<_> = members.iter().map(|member| (member, false)).collect();
     loop {
-        let (mut unhealthy, mut reasons) = (Vec::new(), Vec::new());
+        let mut unhealthy = Vec::new();
+        let mut reasons = Vec::new();
         for (member, mut is_started) in pending {
             let Some(query) = &member.query else { continue };
             let mut reason = format!("Read `journalctl -u {}`.", member.name);
             if !is_started {
-                let (at, member) = (root.clone(), member.clone());
+                let at = root.clone();
+                let member = member.clone();
                 match blocking("resume", move || member.resume(&at)).await {
                     Ok(()) => is_started = true,
                     Err(failed) => reason = format!("It was not started: {}", failed.with_hint()),

@@ -20,7 +20,8 @@ const RUNTIME_UNITS: &str = "/run/systemd/system";
 pub(super) fn install(root: &Root, units: &[String]) -> Result<(), Failed> {
     for unit in units {
         let directory = format!("{RUNTIME_UNITS}/{unit}.d");
-        let (path, place) = (format!("{directory}/{DRAIN_DROP_IN}"), root.at(&directory));
+        let path = format!("{directory}/{DRAIN_DROP_IN}");
+        let place = root.at(&directory);
         atomic::create_directories(&place)
             .map_err(|error| Failed::io("creating", &place, &error))?;
         // The condition names its own file, so it passes once that is deleted, even before a

@@ -47,8 +47,8 @@ pub(crate) fn client(
     // A member without TLS has no root.
     let roots = if root_pem.is_empty() { Ok(Vec::new()) } else { trust::roots(root_pem) };
     let roots = roots.map_err(|error| failed("the root certificate", &error))?;
-    let (roots, name) =
-        (trust::store(roots), name.map(|name| ServerName::try_from(name.to_owned())));
+    let roots = trust::store(roots);
+    let name = name.map(|name| ServerName::try_from(name.to_owned()));
     let name = name.transpose().map_err(|error| failed("the name of the CA", &error))?;
     let builder = trust::checking(move |server| {
         let below = name.as_ref().and_then(|name| below_domain(name, server.leaf));

@@ -55,7 +55,8 @@ impl Register {
     }
 
     pub(crate) fn all(self) -> Vec<Consumer> {
-        let (mut records, mut client_names) = (self.records, self.client_names);
+        let mut records = self.records;
+        let mut client_names = self.client_names;
         let consumer = |(name, id): (String, String)| Consumer {
             record: records.remove(&name).unwrap_or_default(),
             client_name: client_names.remove(&name).unwrap_or_default(),

@@ -28,7 +28,8 @@ struct Root {
 
 /// Returns the first URL that serves the root with this fingerprint, and that root.
 async fn find(urls: &[String], fingerprint: &str) -> Result<(String, String), Failed> {
-    let (untrusted, mut errors) = (unverified()?, Vec::new());
+    let untrusted = unverified()?;
+    let mut errors = Vec::new();
     for url in urls.iter().map(|url| url.trim_end_matches('/')) {
         let why = match get(&untrusted, &format!("{url}/root/{fingerprint}")).await {
             Ok(answer) => match serde_json::from_str::<Root>(&answer) {

@@ -31,7 +31,8 @@ const MAX_CSR_BYTES: u64 = 16 * 1024;
 /// root in PEM.
 pub(crate) fn run(cluster: &str, ca: &str) -> Result<String, String> {
     let name = |text| Name::parse(text).map_err(|error| error.to_string());
-    let (cluster, ca) = (name(cluster)?, name(ca)?);
+    let cluster = name(cluster)?;
+    let ca = name(ca)?;
     let mut csr_pem = String::new();
     io::stdin()
         .take(MAX_CSR_BYTES)

@@ -118,9 +118,10 @@ fn is_complete(place: &Path, stage: &str) -> bool {
 
 fn run_step(place: &Path, step: &str, stage: &Stage<'_>, new: &Paths) -> Result<(), Failed> {
     let text = |path: &Path| path.display().to_string();
-    let (certificate, key) =
-        (text(&new.unfinished.join("certificate")), text(&new.unfinished.join("key")));
-    let (profile, password) = (format!("{}-ca", stage.name), text(&new.password));
+    let certificate = text(&new.unfinished.join("certificate"));
+    let key = text(&new.unfinished.join("key"));
+    let profile = format!("{}-ca", stage.name);
+    let password = text(&new.password);
     let lifetime = format!("{}h", stage.lifetime_hours);
     let mut arguments = vec!["certificate", "create", &stage.subject, &certificate, &key];
     arguments.extend(["--profile", &profile, "--not-after", &lifetime]);
@@ -156,7 +157,8 @@ fn move_into_place(paths: &Paths) -> Result<(), Failed> {
 }
 
 fn incomplete_pair(missing: &Path, existing: &Path) -> Failed {
-    let (missing, existing) = (missing.display(), existing.display());
+    let missing = missing.display();
+    let existing = existing.display();
     Failed::new(
         Kind::NotFound,
         missing.to_string(),

@@ -112,7 +112,8 @@ fn found(
 }
 
 fn is_exposed(found: &Metadata, mode: u32, service: Option<u32>) -> bool {
-    let (is, own) = (found.mode(), record::root_ids());
+    let is = found.mode();
+    let own = record::root_ids();
     let is_open_to_group = is_for_service(mode) && is & 0o070 != 0;
     let is_known_group = found.gid() == own.gid || Some(found.gid()) == service;
     found.uid() != own.uid

@@ -96,7 +96,8 @@ fn describe(previous: Result<Previous<'_>, String>) -> PreviousCa {
             return PreviousCa { obstacle, ..PreviousCa::default() };
         }
     };
-    let (kept, keys) = (previous.kept(), previous.keys());
+    let kept = previous.kept();
+    let keys = previous.keys();
     let port = previous.text("address").rsplit(':').next();
     let names = kept.provisioners.iter().map(|one| one["name"].as_str());
     PreviousCa {
@@ -152,7 +153,8 @@ pub(super) fn kept(place: &Path, request: &InitialiseCaRequest) -> Result<Kept, 
 /// Disables and stops the previous unit, provided that a CA with the same root is ready to replace
 /// it.
 pub(crate) fn retire(root: &Root, request: &RetireCaRequest) -> Result<Outcome, Failed> {
-    let (unit, place) = (&request.unit, root.checked_path(&request.ca_directory)?);
+    let unit = &request.unit;
+    let place = root.checked_path(&request.ca_directory)?;
     let refuse =
         |why: String| Failed::new(Kind::Conflict, unit, format!("{unit} was not stopped: {why}"));
     signing_key::test_signing(&place).map_err(refuse)?;
@@ -230,7 +232,8 @@ impl<'a> Previous<'a> {
         if words.next().and_then(|binary| binary.rsplit('/').next()) != Some("step-ca") {
             return Err("the unit does not start step-ca directly".to_owned());
         }
-        let (mut path, mut password_path) = (None, None);
+        let mut path = None;
+        let mut password_path = None;
         while let Some(word) = words.next() {
             let (flag, value) = word.split_once('=').unzip();
             match flag.unwrap_or(word) {
@@ -300,7 +303,8 @@ impl<'a> Previous<'a> {
             }
         }
         for provisioner in authority["provisioners"].as_array().into_iter().flatten() {
-            let (name, kind) = (&provisioner["name"], &provisioner["type"]);
+            let name = &provisioner["name"];
+            let kind = &provisioner["type"];
             if !kind.as_str().is_some_and(|kind| kind.eq_ignore_ascii_case("JWK")) {
                 return Err(format!(
                     "its provisioner {name} has the type {kind}, and only JWK is supported"
@@ -318,7 +322,8 @@ impl<'a> Previous<'a> {
     /// The keys, if the new CA can do everything with them that this one does.
     fn keys(&self) -> Result<Keys, String> {
         self.check_settings()?;
-        let (path, key_path) = (self.text("crt"), self.text("key"));
+        let path = self.text("crt");
+        let key_path = self.text("key");
         let der = read_certificate(self.root, path)?;
         x509::verify_chain(pem::encode(pem::CERTIFICATE, &der).as_bytes(), &self.root_der)?;
         for certificate in [&der, &self.root_der] {

@@ -75,7 +75,8 @@ pub(crate) async fn sign(root: &Root, request: SignRequest) -> Result<SignRespon
     }
     // Validation and registration block on locks and the disk.
     let prepared = tokio::task::spawn_blocking({
-        let (root, request) = (root.clone(), request.clone());
+        let root = root.clone();
+        let request = request.clone();
         move || prepare(&root, &request)
     });
     let prepared = prepared.await.map_err(|error| {

@@ -59,7 +59,8 @@ fn test_pair(place: &Path, pair: &Pair) -> Result<(), String> {
     let read = |name| read(place, name);
     let certificate = read(pair.certificate)?;
     let certificate = std::str::from_utf8(certificate.expose()).unwrap_or_default();
-    let (key, password) = (read(pair.key)?, read(pair.password)?);
+    let key = read(pair.key)?;
+    let password = read(pair.password)?;
     signs(pair, certificate, key.expose(), password.expose())
 }
 
@@ -116,7 +117,8 @@ fn read(place: &Path, name: &str) -> Result<Secret, String> {
 pub(super) fn open(place: &Path) -> Result<rcgen::KeyPair, String> {
     test_signing(place)?;
     let pair = INTERMEDIATE_PAIR;
-    let (key, password) = (read(place, pair.key)?, read(place, pair.password)?);
+    let key = read(place, pair.key)?;
+    let password = read(place, pair.password)?;
     decrypt(key.expose(), password.expose())
         .ok_or_else(|| format!("{} is not in step's encrypted key format", pair.key))
 }

@@ -87,7 +87,8 @@ fn of_members(root: &Root, ledger: &Ledger) -> Gauges {
         );
         let data = owner.items.iter().filter(|(_, item)| item.kind == ItemKind::Data);
         for (path, _) in data.filter(|(path, _)| is_populated(&root.at(path))) {
-            let (labels, place) = ([cluster, ("path", path)], root.at(path));
+            let labels = [cluster, ("path", path)];
+            let place = root.at(path);
             let free = ("etcd_node_disk_free_bytes", "Free space for a member's directory.");
             gauges.add(free, &labels, disk_space::free_bytes(&place).cast_signed());
             let size = ("etcd_node_disk_size_bytes", "Size of that file system.");

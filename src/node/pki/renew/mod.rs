@@ -83,7 +83,9 @@ enum Renewal {
 async fn renew(root: &Root, request: Request, operator: &str) -> Result<Renewal, Failed> {
     learn_name(root, &request.issuer_path).await;
     let prepared = blocking("renew", {
-        let (root, request, operator) = (root.clone(), request.clone(), operator.to_owned());
+        let root = root.clone();
+        let request = request.clone();
+        let operator = operator.to_owned();
         move || prepare(&root, &request, Some(&operator))
     });
     let prepared = prepared.await?;
@@ -168,7 +170,8 @@ struct Due {
 /// Without `operator`, it takes no lock.
 fn prepare(root: &Root, request: &Request, operator: Option<&str>) -> Result<Prepared, Failed> {
     let Request { path, key_path, issuer_path, force } = request;
-    let (place, key_place) = (root.checked_path(path)?, root.checked_path(key_path)?);
+    let place = root.checked_path(path)?;
+    let key_place = root.checked_path(key_path)?;
     let take =
         |holder| lock::take(root, &certificate::lock_name(path), holder, lock::CERTIFICATE_WAIT);
     let lock = operator.map(take).transpose()?;
@@ -199,7 +202,8 @@ fn prepare(root: &Root, request: &Request, operator: Option<&str>) -> Result<Pre
         let read = bounded::read(place).map_err(|error| Failed::io("reading", place, &error))?;
         Ok(Secret::new(read.bytes))
     };
-    let (chain, key) = (read(&place)?, read(&key_place)?);
+    let chain = read(&place)?;
+    let key = read(&key_place)?;
     // Both were parsed as PEM above.
     let text =
         |secret: &'_ Secret| std::str::from_utf8(secret.expose()).unwrap_or_default().to_owned();
@@ -420,7 +424,8 @@ fn check_renewed(
         let all = fact.dns_names.iter().chain(&fact.ip_addresses);
         all.chain([&fact.common_name]).cloned().collect::<BTreeSet<_>>()
     };
-    let (before, after) = (names(before), names(&after));
+    let before = names(before);
+    let after = names(&after);
     if before == after {
         return Ok(());
     }

@@ -68,7 +68,8 @@ pub(crate) fn interrupt(
 ) -> Result<Outcome, Failed> {
     check_name(unit)?;
     let before = one(unit)?;
-    let (pid, since_ms) = (before.main_pid, clock::now_ms());
+    let pid = before.main_pid;
+    let since_ms = clock::now_ms();
     if pid == 0 {
         return apply_verb_since(unit, before, verb, false, limit, since_ms);
     }

@@ -19,7 +19,8 @@ const DRAIN: Duration = Duration::from_secs(2);
 const TIMEOUT: Duration = Duration::from_mins(10);
 
 fn exits_within(pid: u32, limit: Duration) -> bool {
-    let (deadline, path) = (Instant::now() + limit, format!("/proc/{pid}"));
+    let deadline = Instant::now() + limit;
+    let path = format!("/proc/{pid}");
     while Path::new(&path).exists() {
         if Instant::now() >= deadline {
             return false;

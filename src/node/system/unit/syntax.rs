@@ -2,7 +2,8 @@
 
 /// The assignments in a unit file, in order, with continuation lines joined.
 pub(super) fn settings(text: &str) -> Vec<(String, String)> {
-    let (mut found, mut joined) = (Vec::new(), String::new());
+    let mut found = Vec::new();
+    let mut joined = String::new();
     // A comment does not end a continuation.
     let lines = text.lines().map(str::trim);
     for line in lines.filter(|line| !line.starts_with(['#', ';'])).chain([""]) {
@@ -21,7 +22,9 @@ pub(super) fn settings(text: &str) -> Vec<(String, String)> {
 
 /// Splits a value at whitespace, and removes its quotes and backslashes.
 pub(super) fn words(text: &str) -> Vec<String> {
-    let (mut words, mut word, mut quote) = (Vec::new(), None::<String>, None);
+    let mut words = Vec::new();
+    let mut word = None::<String>;
+    let mut quote = None;
     let mut characters = text.chars();
     while let Some(character) = characters.next() {
         if quote.is_none() && character.is_whitespace() {

@@ -133,7 +133,8 @@ impl<'a> Unreachable<'a> {
 
     fn findings(self, index: usize, target: &StorageTarget) -> Vec<Finding> {
         let groups = self.0.into_iter().map(|((has_image, reason), nodes)| {
-            let (storage, nodes) = (&target.storage, listed(&nodes));
+            let storage = &target.storage;
+            let nodes = listed(&nodes);
             let sentence = format!("storage {storage} on {nodes} is unreachable: {reason}");
             if has_image {
                 Finding::outage(sentence).affecting_status()

@@ -85,7 +85,8 @@ fn drift(
 ) -> Option<String> {
     let RecordedLocal { path, bytes, .. } = recorded;
     if actual.size_bytes != bytes.size_bytes {
-        let (found, expected) = (actual.size_bytes, bytes.size_bytes);
+        let found = actual.size_bytes;
+        let expected = bytes.size_bytes;
         return Some(format!("{path} has {found} bytes instead of {expected}"));
     }
     if !actual.matches(bytes) {

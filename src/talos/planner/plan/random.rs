@@ -145,7 +145,8 @@ fn assert_one_build(seed: u64, desired: &Desired, world: &World) {
 
 #[test]
 fn random_changes_and_faults_converge() {
-    let (mut ready, mut refused) = (0, 0);
+    let mut ready = 0;
+    let mut refused = 0;
     for seed in 0..300 {
         let mut rng = Rng(seed);
         let shared: &[&str] = if rng.once_in(2) { &["resources"] } else { &[] };

@@ -27,7 +27,8 @@ impl Desired {
         if id.is_unknown() || !config.unknown_inputs().is_empty() {
             return None;
         }
-        let (source, common) = (config.source.or_default(), &config.common);
+        let source = config.source.or_default();
+        let common = &config.common;
         nulls::check_nodes(common, diagnostics);
         if diagnostics.has_errors() {
             return None;

@@ -55,7 +55,8 @@ impl Desired {
             (None, _) => None,
         };
         let targets = targets(&common.proxmox, diagnostics);
-        let (variant, format) = (variant?, format?);
+        let variant = variant?;
+        let format = format?;
         let short = source.as_ref().map(short).unwrap_or_default();
         let file_name = file_name(common.file_name.as_deref(), format, diagnostics)
             .unwrap_or_else(|| variant.file_name(&short, format));

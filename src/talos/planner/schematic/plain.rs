@@ -243,7 +243,8 @@ impl Reader<'_> {
         let hour = self.digits(2, 2).filter(|hour| *hour <= 24)?;
         self.literal(":")?;
         let minute = self.digits(2, 2).filter(|minute| *minute <= 60)?;
-        let (hour, minute) = (hour + minute / 60, minute % 60);
+        let hour = hour + minute / 60;
+        let minute = minute % 60;
         if hour == 0 && minute == 0 {
             return Some("Z".to_owned());
         }

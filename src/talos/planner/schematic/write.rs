@@ -108,10 +108,12 @@ fn kind(value: &Value) -> u8 {
 
 /// Sorts `c2` before `c10`. A letter sorts after other characters, except directly after a digit.
 fn natural(left: &str, right: &str) -> Ordering {
-    let (left, right): (Vec<char>, Vec<char>) = (left.chars().collect(), right.chars().collect());
+    let left: Vec<char> = left.chars().collect();
+    let right: Vec<char> = right.chars().collect();
     let mut after_digits = false;
     for at in 0..left.len().min(right.len()) {
-        let (one, other) = (left[at], right[at]);
+        let one = left[at];
+        let other = right[at];
         if one == other {
             after_digits = is_digit(one);
             continue;

@@ -183,7 +183,8 @@ pub(crate) async fn update<K: ResourceType>(setup: &Setup, change: Change<K>) ->
         let mut state = change.prior.clone();
         // These affect only later runs, and are needed to delete a resource whose storage is
         // permanently lost.
-        let (kept, planned) = (state.common_mut(), change.planned.common());
+        let kept = state.common_mut();
+        let planned = change.planned.common();
         kept.forget_unreachable = planned.forget_unreachable.clone();
         kept.timeouts = planned.timeouts.clone();
         return outcome(state, &observed, diagnostics);

@@ -56,7 +56,8 @@ pub(crate) fn plan_delete(
     context.claims.register(&id, &mut observed.recorded);
     release_adopted(&context, &id, &observed.recorded);
     let mut diagnostics = Diagnostics::new();
-    let (mut kept, mut removed) = (Vec::new(), Vec::new());
+    let mut kept = Vec::new();
+    let mut removed = Vec::new();
     for file in &mut observed.recorded.files {
         if !file.is_owned {
             continue;

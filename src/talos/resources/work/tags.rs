@@ -81,7 +81,8 @@ impl ArtifactWork<'_> {
     ) -> Result<StepOutcome, ArtifactError> {
         let registries = self.context.services.registries()?;
         let progress = listener(Progress::bytes(format!("copying {from} to {place}")));
-        let (from, to) = (reference(from)?, reference(&place.to_string())?);
+        let from = reference(from)?;
+        let to = reference(&place.to_string())?;
         let pushed = registries.copy(&from, &to, replaces, &progress).await?;
         Ok(done(&pushed))
     }

@@ -94,7 +94,9 @@ impl Catalogue {
     /// The histories of a lineage, latest first, each with the time at which the next one started.
     /// What it has from then on was written by a superseded cluster.
     pub(super) fn ends(&self, lineage: &Lineage) -> Vec<(ClusterIdentity<'_>, i64)> {
-        let (starts, mut histories, mut end_s) = (self.starts(), Vec::new(), i64::MAX);
+        let starts = self.starts();
+        let mut histories = Vec::new();
+        let mut end_s = i64::MAX;
         let kept = starts.keys().copied().filter(|history| !self.is_abandoned(*history, lineage));
         for history in lineage.order(kept) {
             histories.push((history, end_s));

@@ -9,7 +9,8 @@ use crate::{
 impl Catalogue {
     /// Sentences for a plan: whose backup a choice is, and what the store has beyond it.
     pub fn remarks(&self, lineage: &Lineage, choice: &Choice) -> Vec<String> {
-        let (history, mut sentences) = (choice.snapshot.history(), Vec::new());
+        let history = choice.snapshot.history();
+        let mut sentences = Vec::new();
         let time = |at_s: i64| rfc3339(at_s.saturating_mul(1000));
         let current = self.of(&Lineage::latest_of(history.id));
         if !lineage.id.is_empty() && history.id != lineage.id {

@@ -70,7 +70,8 @@ impl Catalogue {
     /// `path`. `None` if it needs the next page.
     pub fn skip_deltas(&self, search: &Search<'_>, margin_s: i64, path: &str) -> Option<String> {
         let (series, name) = path.split_once('/')?;
-        let ((history, schedule), at_s) = (series.split_once('-')?, Entry::owning(name)?.at_s);
+        let (history, schedule) = series.split_once('-')?;
+        let at_s = Entry::owning(name)?.at_s;
         let spans = self.spans(search, history, schedule).into_iter();
         let ahead = spans.filter(|span| at_s <= span.end().saturating_add(margin_s));
         match ahead.map(|span| span.start() - margin_s).min() {

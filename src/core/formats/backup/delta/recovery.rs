@@ -158,7 +158,8 @@ fn recovery(window: &Window, revision: i64, point_s: Option<i64>) -> Option<Reco
     };
     let written_by_s = times(true).min()?;
     let base = window.base_for(revision, point_s.unwrap_or(written_by_s))?;
-    let (mut deltas, mut reached) = (Vec::new(), base.from);
+    let mut deltas = Vec::new();
+    let mut reached = base.from;
     for delta in &window.deltas {
         if reached < revision && reached < delta.to {
             reached = delta.to;

@@ -29,7 +29,8 @@ pub fn expiry(
     windows.retain(|window| {
         window.cluster_id == owner.cluster_id && window.schedule == owner.schedule
     });
-    let (mut kept, mut needed) = (BTreeSet::new(), BTreeSet::new());
+    let mut kept = BTreeSet::new();
+    let mut needed = BTreeSet::new();
     for (index, window) in windows.iter().enumerate() {
         if window.last.at_s < oldest_s && index + 1 < windows.len() {
             continue;

@@ -97,7 +97,8 @@ fn snapshot(owner: Owner<'_>, base: &Entry) -> BackupName {
 /// Splits deltas wherever the timeline changes or a revision is missing.
 fn chains(mut deltas: Vec<&Entry>) -> Vec<Vec<Entry>> {
     deltas.sort_by_key(|&delta| (&delta.timeline, delta.from, delta.to, delta.at_s));
-    let (mut chains, mut chain) = (Vec::new(), Vec::new());
+    let mut chains = Vec::new();
+    let mut chain = Vec::new();
     let mut end: Option<(&Timeline, i64)> = None;
     for delta in deltas {
         let reached =

@@ -79,7 +79,8 @@ impl Record {
         let fields: Vec<_> = path.strip_prefix(RECORDS)?.split('-').collect();
         let [history, at_ms, term, index, members] = fields[..] else { return None };
         let members = members.split('.').map(|id| u64::from_str_radix(id, 16).ok());
-        let (term, index) = (term.parse().ok()?, index.parse().ok()?);
+        let term = term.parse().ok()?;
+        let index = index.parse().ok()?;
         let position =
             Position { term, index, members: members.collect::<Option<_>>()?, founder: None };
         Some(Self { history: history.to_owned(), at_ms: at_ms.parse().ok()?, position })

@@ -145,7 +145,8 @@ impl Unsealed {
     /// synced, because an interrupted restore stages it again.
     pub(crate) fn seal(self) -> io::Result<(u64, String)> {
         let Self { mut file, size } = self;
-        let (mut hash, mut chunk) = (Context::new(&SHA256), vec![0; 256 << 10]);
+        let mut hash = Context::new(&SHA256);
+        let mut chunk = vec![0; 256 << 10];
         // All other access is positional, so the file is read from its start.
         while let count @ 1.. = file.read(&mut chunk)? {
             hash.update(&chunk[..count]);

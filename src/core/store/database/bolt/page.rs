@@ -100,7 +100,8 @@ impl Node {
         for Element { key, value, tag } in &self.elements {
             // Relative to the element.
             let offset = (data_at - bytes.len()) as u64;
-            let (key_bytes, value_bytes) = (key.len() as u64, value.len() as u64);
+            let key_bytes = key.len() as u64;
+            let value_bytes = value.len() as u64;
             let fields: &[(u64, usize)] = if self.is_leaf {
                 &[(*tag, 4), (offset, 4), (key_bytes, 4), (value_bytes, 4)]
             } else {

@@ -28,7 +28,8 @@ impl Database {
 
     /// Reads the list of buckets.
     pub fn new(file: File) -> io::Result<Self> {
-        let (pages, mut buckets) = (Pages::new(file)?, Vec::new());
+        let pages = Pages::new(file)?;
+        let mut buckets = Vec::new();
         walk(&pages, pages.read(pages.root()?)?, 0, &mut |bucket| {
             buckets.push(bucket);
             Ok(())
@@ -111,7 +112,8 @@ impl Database {
 
     /// Continues a bucket after its last key.
     pub(crate) fn appender(&self, bucket: &[u8]) -> io::Result<Appender> {
-        let (mut levels, mut node) = (Vec::new(), self.root(bucket)?);
+        let mut levels = Vec::new();
+        let mut node = self.root(bucket)?;
         while !node.is_leaf {
             // The last child is rewritten, and then added again.
             let child = node.elements.pop().filter(|_| levels.len() < MAX_DEPTH);
@@ -130,7 +132,8 @@ impl Database {
         changed: impl IntoIterator<Item = (&'a [u8], Appender)>,
     ) -> io::Result<super::Unsealed> {
         for (bucket, appender) in changed {
-            let (position, root) = (self.position(bucket)?, appender.finish(&mut self.pages)?);
+            let position = self.position(bucket)?;
+            let root = appender.finish(&mut self.pages)?;
             let value = &mut self.buckets[position].value;
             value.truncate(BUCKET_HEADER_BYTES);
             value[..8].copy_from_slice(&root.to_le_bytes());

@@ -16,14 +16,16 @@ pub fn discard_data(state: &ClusterState<'_>, key: &NodeKey) -> String {
 
 /// One hint for each likely cause.
 pub fn start_hints(state: &ClusterState<'_>, key: &NodeKey, is_bootstrapped: bool) -> Vec<String> {
-    let (desired, mut hints) = (state.desired, Vec::new());
+    let desired = state.desired;
+    let mut hints = Vec::new();
     if !desired.change.former.is_empty() && state.members().is_none() {
         let hint = "An apply does not repair a member that is being removed. If the quorum needs \
                     it, revert nodes and apply first.";
         hints.push(hint.to_owned());
     }
     for key in halfway_moved(state) {
-        let (label, unit) = (desired.label(key), names::unit(&desired.name, key));
+        let label = desired.label(key);
+        let unit = names::unit(&desired.name, key);
         hints.push(format!(
             "The member of {label} still runs at its previous address, and an apply restarts no \
              member without quorum. First bring back any other member that is down. If there is \

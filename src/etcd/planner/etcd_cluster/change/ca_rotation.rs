@@ -27,7 +27,8 @@ pub struct Overlap {
 impl Overlap {
     /// Path of the bundle with both roots.
     pub fn path(&self) -> String {
-        let (former, next) = (&self.former.name, &self.next.name);
+        let former = &self.former.name;
+        let next = &self.next.name;
         format!("{}/{former}-{next}{BOTH}", names::TLS)
     }
 

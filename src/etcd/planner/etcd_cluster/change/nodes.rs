@@ -33,7 +33,8 @@ pub(crate) fn former_members(before: &Desired, desired: &Desired) -> Vec<Former>
 
 /// The new configuration, reduced to the nodes that are new or on a new machine.
 pub(crate) fn joining(before: &Desired, desired: &Desired) -> Desired {
-    let (keys, mut joining) = (desired.joining(before), desired.clone());
+    let keys = desired.joining(before);
+    let mut joining = desired.clone();
     joining.nodes.retain(|key, _| keys.contains(key));
     joining
 }

@@ -68,8 +68,10 @@ fn is_starting(state: &ClusterState<'_>, key: &NodeKey) -> bool {
 }
 
 pub(crate) fn impact(state: &ClusterState<'_>) -> Impact {
-    let (name, voters) = (&state.desired.name, state.voters());
-    let (healthy, total) = (voters.healthy(), voters.total());
+    let name = &state.desired.name;
+    let voters = state.voters();
+    let healthy = voters.healthy();
+    let total = voters.total();
     // A member that SSH does not reach may be part of the quorum.
     let tolerance = Quorum::of(total).spare(healthy).unwrap_or(0);
     let text = if healthy == 0 {
@@ -99,7 +101,8 @@ fn may_serve_unobserved(state: &ClusterState<'_>) -> bool {
 }
 
 fn lost_quorum(state: &ClusterState<'_>) -> Problem {
-    let (name, total) = (&state.desired.name, state.desired.nodes.len());
+    let name = &state.desired.name;
+    let total = state.desired.nodes.len();
     let reasons = state.nodes().map(|key| why_not_healthy(state, key));
     let reasons = reasons.chain(old_cluster::unhealthy(state)).collect::<Vec<_>>().join("; ");
     let unreachable = state.nodes().filter(|key| state.host(key).is_none()).count();
@@ -128,7 +131,8 @@ fn lost_quorum(state: &ClusterState<'_>) -> Problem {
 pub(super) fn hung_member(state: &ClusterState<'_>, key: &NodeKey) -> Option<Problem> {
     let is_hung =
         state.response(key)?.timed_out && state.members().is_some() && state.origin(key).is_none();
-    let (host, unit) = (&state.desired.nodes[key].host, names::unit(&state.desired.name, key));
+    let host = &state.desired.nodes[key].host;
+    let unit = names::unit(&state.desired.name, key);
     is_hung.then(|| {
         Problem::new(
             ProblemKind::MemberUnhealthy,

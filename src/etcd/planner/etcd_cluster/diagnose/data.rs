@@ -44,7 +44,8 @@ pub(super) fn divergence(state: &ClusterState<'_>, key: &NodeKey) -> Option<Prob
     let peers = state.statuses().filter(|etcd| etcd.cluster_id == member.cluster_id);
     let all: Vec<Position> = peers.filter_map(|etcd| etcd.position).collect();
     let voters = member.members.iter().filter(|entry| !entry.is_learner).count();
-    let (desired, own) = (state.desired, member.position?);
+    let desired = state.desired;
+    let own = member.position?;
     let (others, hint) = match own.verdict(&all, voters) {
         Verdict::Consistent => return None,
         Verdict::Behind => (
@@ -73,9 +74,11 @@ pub(super) fn divergence(state: &ClusterState<'_>, key: &NodeKey) -> Option<Prob
 }
 
 pub(super) fn full_database(state: &ClusterState<'_>, key: &NodeKey) -> Option<Problem> {
-    let (desired, bytes) = (state.desired, state.response(key)?.database_size_bytes);
+    let desired = state.desired;
+    let bytes = state.response(key)?.database_size_bytes;
     is_nearly_full(desired, bytes).then(|| {
-        let (used, quota) = (mebibytes(bytes), mebibytes(desired.quota_bytes()));
+        let used = mebibytes(bytes);
+let quota = mebibytes(desired.quota_bytes());
         let host = &desired.nodes[key].host;
         let text = format!("the database on {host} uses {used} of its {quota} quota");
         Problem::new(ProblemKind::DatabaseNearlyFull, text).at(attribute_of("quota-backend-bytes")).detail(

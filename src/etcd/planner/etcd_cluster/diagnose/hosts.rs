@@ -51,14 +51,16 @@ pub(super) fn of_node(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Problem> {
 /// This is not drift: an apply cannot open a port, and it can still issue certificates for these
 /// hosts through the provider.
 pub(super) fn unreachable_ca(state: &ClusterState<'_>) -> Option<Problem> {
-    let (desired, without_ca) = (state.desired, without_ca(state));
+    let desired = state.desired;
+    let without_ca = without_ca(state);
     let (first, why) = without_ca.first()?;
     let nodes: Vec<String> = without_ca.iter().map(|(key, _)| desired.label(key)).collect();
     let text = format!("{} cannot reach the CA {}", nodes.join(", "), desired.issuer.name);
     let problem = Problem::new(ProblemKind::CaUnreachable, text)
         .at(Config::ISSUER)
         .detail(format!("Certificates on these hosts cannot be renewed automatically: {why}."));
-    let (host, remedy) = (state.host(first)?, problem.kind.definition().remedy);
+    let host = state.host(first)?;
+    let remedy = problem.kind.definition().remedy;
     let is_port_open = desired.issuer.addresses().any(|address| host.connects_to(&address));
     Some(match ca_firewall_advice(state, first) {
         _ if is_port_open => problem.without_remedy(),

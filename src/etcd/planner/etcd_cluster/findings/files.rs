@@ -123,7 +123,8 @@ fn has_read(unit: &UnitFact, fact: &FileFact) -> bool {
 
 /// Why a member must be restarted although its files may be intact now (see [`loaded`]).
 pub(super) fn loaded_edit(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Finding> {
-    let (name, path) = (names::unit(&desired.name, key), desired.configuration_path(key));
+    let name = names::unit(&desired.name, key);
+    let path = desired.configuration_path(key);
     let options = host.units.get(&name)?.loaded_edits.get(&path).and_then(|text| {
         let found = differences(text.as_deref(), true, desired, key, &desired.nodes[key]);
         (!found.is_empty())

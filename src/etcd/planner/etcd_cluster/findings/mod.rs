@@ -173,7 +173,8 @@ fn findings(
     node: &Node,
     host: &HostFacts,
 ) -> Vec<Finding> {
-    let (bootstrapped, mut found) = (state.is_bootstrapped(), Vec::new());
+    let bootstrapped = state.is_bootstrapped();
+    let mut found = Vec::new();
     if !state.desired.converges() && state.is_adopted() {
         // The previous tool still manages the members.
         return found;

@@ -59,7 +59,8 @@ pub(crate) fn relief(state: &ClusterState<'_>, key: &NodeKey) -> Option<Relief> 
     let has_room = |bytes: u64| bytes > 0 && !is_nearly_full(state.desired, bytes);
     let mut alarms = raised(state);
     alarms.retain(|(_, kind)| *kind == Alarm::NoSpace);
-    let (size, used) = (etcd.database_size_bytes, etcd.database_used_bytes);
+    let size = etcd.database_size_bytes;
+    let used = etcd.database_used_bytes;
     if !has_room(size) {
         // A member updates its figure at its next commit, which the alarm can postpone
         // indefinitely. All have the same keys.

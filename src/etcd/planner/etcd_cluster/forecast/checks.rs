@@ -184,7 +184,8 @@ fn check_joins(state: &ClusterState<'_>, plan: &Plan, diagnostics: &mut Diagnost
             voters.apply(step);
             continue;
         };
-        let (healthy, total) = (voters.healthy(), voters.total());
+        let healthy = voters.healthy();
+        let total = voters.total();
         let needed =
             if strict.is_some() || total == 1 { total } else { Quorum::of(total + 1).size() };
         if healthy >= needed {

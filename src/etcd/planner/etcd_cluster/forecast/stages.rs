@@ -61,7 +61,8 @@ impl Walk {
 
 impl StageWalks {
     pub(crate) fn of(view: &View<Desired>) -> Self {
-        let (mut forecast, mut stages) = (Self::default(), stages(&view.desired));
+        let mut forecast = Self::default();
+        let mut stages = stages(&view.desired);
         forecast.scale_up = view.before.as_ref().and_then(|before| {
             let keys = view.desired.nodes.keys();
             let new = keys.filter(|key| !before.nodes.contains_key(*key));

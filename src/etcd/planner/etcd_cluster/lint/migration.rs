@@ -12,7 +12,8 @@ use crate::etcd_cluster::{
 /// An old member may be removed once the user has confirmed it, and the new members could serve
 /// alone.
 pub(super) fn remove_old(evidence: Evidence<'_>, id: u64) -> Option<&'static str> {
-    let (desired, own) = (evidence.desired, own_members(evidence));
+    let desired = evidence.desired;
+    let own = own_members(evidence);
     let serving = (&evidence.serving_voters() & &own).len();
     if !desired.migration.joins() || !desired.migration.are_clients_moved {
         Some("the user has not confirmed that the clients have moved")

@@ -79,7 +79,8 @@ pub fn check_backup(desired: &Desired, backup: &backup::Manifest) -> Option<Diag
 
 /// Refuses a backup that was written by a newer minor version of etcd.
 pub fn too_new(desired: &Desired, written_by: &str) -> Option<Diagnostic> {
-    let (written, running) = (version::plain(written_by)?, &desired.version);
+    let written = version::plain(written_by)?;
+    let running = &desired.version;
     let reads =
         |version: &Version| (written.major, written.minor) <= (version.major, version.minor);
     let hint = if desired.change.final_version.as_ref().is_some_and(reads) {

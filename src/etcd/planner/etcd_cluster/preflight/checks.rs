@@ -271,7 +271,8 @@ pub(super) fn unmanaged_data(view: &View, state: &ClusterState<'_>, diagnostics:
             }
             return;
         }
-        let (host, paths) = (&desired.nodes[key].host, desired.paths(key));
+        let host = &desired.nodes[key].host;
+        let paths = desired.paths(key);
         let data = &paths.data;
         let command = move_aside(key);
         diagnostics

@@ -84,7 +84,8 @@ pub fn subject(desired: &Desired, key: &NodeKey, role: Role, sources: &[String])
 
 /// Splits SANs into sorted DNS names and IP addresses.
 pub(crate) fn split_sans(sans: impl IntoIterator<Item = String>) -> (Vec<String>, Vec<String>) {
-    let (mut names, mut addresses) = (Vec::new(), Vec::new());
+    let mut names = Vec::new();
+    let mut addresses = Vec::new();
     for san in sans {
         match san.parse::<IpAddr>() {
             Ok(address) => addresses.push(address.to_string()),

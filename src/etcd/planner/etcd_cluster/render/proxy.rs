@@ -27,7 +27,8 @@ use crate::{
 /// proxy again.
 pub fn written_with_proxy(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Item> {
     let desired = state.desired;
-    let (member, proxy) = (names::unit(&desired.name, key), names::proxy_unit(&desired.name, key));
+    let member = names::unit(&desired.name, key);
+    let proxy = names::proxy_unit(&desired.name, key);
     let mut routes = String::new();
     for (other, former) in &desired.change.former_places {
         let from = Endpoint::split(&former.peer_url).map_or("", |url| url.authority);

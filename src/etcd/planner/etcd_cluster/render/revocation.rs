@@ -53,7 +53,8 @@ pub(super) fn files(desired: &Desired) -> Vec<RenderedFile> {
         return Vec::new();
     };
     let cluster = &desired.name;
-    let (crl, copy) = (crl_path(cluster), copy_path(cluster));
+    let crl = crl_path(cluster);
+    let copy = copy_path(cluster);
     let timer = format!(
         "# Written by terraform-provider-etcd.\n[Unit]\n\
          Description=Check that the CRL of etcd cluster {cluster} exists\n\n[Timer]\n\

@@ -101,8 +101,8 @@ pub(crate) struct AccessPolicy {
 
 impl Spec {
     pub(crate) fn access(&self) -> AccessPolicy {
-        let (is_takeover, is_joining) =
-            (self.trust != Trust::Issuer, self.migration.accepts_whole_ca());
+        let is_takeover = self.trust != Trust::Issuer;
+        let is_joining = self.migration.accepts_whole_ca();
         let admission = match self.client_names {
             _ if self.is_password_only => Admission::Password,
             _ if is_takeover => Admission::Takeover,

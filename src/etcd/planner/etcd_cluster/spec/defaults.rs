@@ -12,7 +12,8 @@ use crate::{
 impl Config {
     /// Marks what a restore sets as known only after apply.
     pub fn expect_restore(&mut self) {
-        (self.restored_from, self.incarnation) = (Attr::unknown(), Attr::unknown());
+        self.restored_from = Attr::unknown();
+        self.incarnation = Attr::unknown();
     }
 
     /// Plans the version, the user, the checksums and the backup to restore. `prior` is the default
@@ -45,7 +46,8 @@ impl Config {
     pub fn check_default_version(&self) -> Diagnostics {
         let mut diagnostics = Diagnostics::new();
         if self.version.is_null() && !self.take_over.is_true() && self.join_endpoints.is_null() {
-            let (default, latest) = (version::default_version(), version::latest_version());
+            let default = version::default_version();
+            let latest = version::latest_version();
             // Without the cluster's name, the CLI merges the warnings about several clusters.
             diagnostics
                 .warning(

@@ -50,7 +50,8 @@ pub(super) fn check_endpoints(endpoints: &[String], diagnostics: &mut Diagnostic
     if endpoints.is_empty() {
         invalid("The list is empty. Set it to one client URL for each old member.".to_owned());
     }
-    let (mut seen, mut schemes) = (BTreeSet::new(), BTreeSet::new());
+    let mut seen = BTreeSet::new();
+    let mut schemes = BTreeSet::new();
     for url in endpoints {
         match scheme(url) {
             None => invalid(format!(

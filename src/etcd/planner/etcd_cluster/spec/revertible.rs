@@ -13,7 +13,8 @@ impl Config {
         if let Some(version) = self.version.known().and_then(|text| Version::parse(text).ok()) {
             rest.version = format!("{}.{}", version.major, version.minor).into();
         }
-        (rest.restart_trigger, rest.renew_trigger) = (Attr::Null, Attr::Null);
+        rest.restart_trigger = Attr::Null;
+        rest.renew_trigger = Attr::Null;
         rest.defragmentation_hour = Attr::Null;
         rest.options.drop_revertible();
         rest

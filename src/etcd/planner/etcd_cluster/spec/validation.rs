@@ -366,7 +366,8 @@ fn check_scope(config: &Config, diagnostics: &mut Diagnostics) {
 }
 
 fn read_migration(config: &Config, diagnostics: &mut Diagnostics) -> Migration {
-    let (endpoints, joins) = (config.join_endpoints.to_vec(), !config.join_endpoints.is_null());
+    let endpoints = config.join_endpoints.to_vec();
+    let joins = !config.join_endpoints.is_null();
     if joins {
         check_endpoints(&endpoints, diagnostics);
     } else if config.clients_moved.is_true() {

@@ -119,7 +119,8 @@ impl<'a> ClusterState<'a> {
             Step::Compact { .. } => {
                 let mut observed = Observed::clone(&self.observed);
                 for etcd in observed.answers_mut() {
-                    (etcd.has_history, etcd.database_used_bytes) = (false, 1);
+                    etcd.has_history = false;
+                    etcd.database_used_bytes = 1;
                 }
                 self.with_facts(observed)
             }

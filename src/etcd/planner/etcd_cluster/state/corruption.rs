@@ -76,7 +76,8 @@ impl Verdict<'_> {
     pub(crate) fn steps(&self, state: &ClusterState<'_>) -> Vec<Step> {
         let mut steps = Vec::new();
         for &(key, member_id) in &self.corrupt {
-            let (node, to) = (key.clone(), self.sound.clone());
+            let node = key.clone();
+            let to = self.sound.clone();
             steps.extend(state.leads(key).then(|| Step::MoveLeader { node: node.clone(), to }));
             steps.push(Step::RemoveMember { node, member_id, why: Removal::Corrupt });
         }

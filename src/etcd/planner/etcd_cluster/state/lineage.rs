@@ -14,7 +14,8 @@ use crate::{
 /// What the cluster with this name on a host is to `cluster`. A host that has no manifest yet
 /// counts by its ID.
 pub(crate) fn relation(host: &HostFacts, cluster: ClusterIdentity<'_>) -> Option<Relation> {
-    let (id, manifest) = (&host.owner.as_ref()?.id, Manifest::on(host));
+    let id = &host.owner.as_ref()?.id;
+    let manifest = Manifest::on(host);
     let incarnation = manifest.as_ref().map_or(cluster, Manifest::identity).incarnation;
     Some(ClusterIdentity { id, incarnation }.relative_to(cluster))
 }

@@ -80,7 +80,8 @@ pub(crate) fn explain(users: &[&str], denied: &str) -> [String; 2] {
 
 /// Reports in advance that a failed member could not be replaced.
 pub(crate) fn problem(state: &ClusterState<'_>) -> Option<Problem> {
-    let (desired, [why, commands]) = (state.desired, denied(state)?);
+    let desired = state.desired;
+    let [why, commands] = denied(state)?;
     let later = if desired.trust == Trust::Kept {
         let own = common_name(&desired.name, Role::Client);
         format!(

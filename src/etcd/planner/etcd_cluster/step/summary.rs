@@ -56,7 +56,8 @@ fn outage(step: &Step, nodes: &str) -> Option<String> {
 }
 
 fn rolling(run: &[Step], nodes: &BTreeSet<&NodeKey>) -> Vec<String> {
-    let (mut lines, mut operations) = (Vec::new(), Vec::new());
+    let mut lines = Vec::new();
+    let mut operations = Vec::new();
     let mut prefix = "";
     for step in run {
         if let Some(kind) = outage(step, "") {

@@ -163,7 +163,8 @@ pub(crate) fn check_change(
 fn check_side_effects(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let mut lost = Losses::new();
     for member in unconverged::members(state) {
-        let (key, unit) = (member.key, &member.origin.unit);
+        let key = member.key;
+        let unit = &member.origin.unit;
         port_conflict::refuse_enabled(state, key, Some(unit), diagnostics);
         if let Some(process) = member.process {
             dependents::refuse(state.desired, key, process, diagnostics);
@@ -197,7 +198,8 @@ fn other_file_system(
     host: &HostFacts,
     origin: &Origin,
 ) -> Option<(String, String)> {
-    let (from, to) = (&origin.data, desired.paths(key).data);
+    let from = &origin.data;
+    let to = desired.paths(key).data;
     (!host.space.get(from)?.is_same_mount(host.space.get(&to)?)?).then(|| {
         (
             format!(
@@ -284,7 +286,8 @@ fn obstacle(desired: &Desired, host: &HostFacts, origin: &Origin) -> Option<(Str
         return Some((format!("{} has no quorum", origin.unit), hint));
     }
     version_mismatch(desired, etcd).or_else(|| {
-        let (size, quota) = (etcd.database_size_bytes, desired.quota_bytes());
+        let size = etcd.database_size_bytes;
+        let quota = desired.quota_bytes();
         (size >= quota).then(|| {
             let why = format!(
                 "the database is {}, but the quota would be {}",
@@ -312,7 +315,8 @@ fn version_mismatch(desired: &Desired, etcd: &EtcdFact) -> Option<(String, Strin
         );
         return Some((why, hint));
     };
-    let (now, target) = ((runs.minor, runs.patch), (desired.version.minor, desired.version.patch));
+    let now = (runs.minor, runs.patch);
+    let target = (desired.version.minor, desired.version.patch);
     if now.0 == target.0 && now.1 <= target.1 {
         return None;
     }

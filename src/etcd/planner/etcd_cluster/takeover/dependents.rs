@@ -37,7 +37,8 @@ pub(super) fn refuse(
     if dependents.is_empty() {
         return;
     }
-    let (host, unit) = (&desired.nodes[key].host, names::unit(&desired.name, key));
+    let host = &desired.nodes[key].host;
+    let unit = names::unit(&desired.name, key);
     diagnostics
         .error(
             NODES.key(key.as_str()),

@@ -151,7 +151,8 @@ impl Origin {
 /// Explains why no process on a host has a peer URL.
 fn not_found(url: &str, processes: &[Process]) -> Diagnostic {
     let refusal = |why: String, hint: &str| Diagnostic::refusal(why, hint.to_owned());
-    let (mut others, mut unreadable) = (Vec::new(), None);
+    let mut others = Vec::new();
+    let mut unreadable = None;
     for process in processes {
         match read_options(process) {
             Ok(options) if options.contains_key(PEER_URLS) => {

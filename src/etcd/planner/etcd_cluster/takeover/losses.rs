@@ -72,7 +72,8 @@ pub(super) fn find(
             let value = options.get(option).and_then(|value| value.parse::<u64>().ok());
             value.unwrap_or(default)
         };
-        let (old, new) = (limit(&before), limit(&after));
+        let old = limit(&before);
+        let new = limit(&after);
         if new < old {
             let description = format!(
                 "requests above {option} = {new}. To keep them, set it to {old} in extra_options"

@@ -30,11 +30,15 @@ pub(crate) fn report(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
 
 fn members(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
-    let (name, issuer) = (&desired.name, &desired.issuer.name);
-    let (mut lines, mut options) = (Vec::new(), BTreeSet::new());
-    let (mut lost, mut merged) = (Losses::new(), None);
+    let name = &desired.name;
+    let issuer = &desired.issuer.name;
+    let mut lines = Vec::new();
+    let mut options = BTreeSet::new();
+    let mut lost = Losses::new();
+    let mut merged = None;
     for found in unconverged::members(state) {
-        let (key, process) = (found.key, found.process);
+        let key = found.key;
+        let process = found.process;
         lines.push(member(desired, key, &found.origin, process));
         lost.extend(found.losses);
         if let [peers, clients] = &found.origin.roots[..] {

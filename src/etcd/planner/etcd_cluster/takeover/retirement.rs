@@ -12,7 +12,8 @@ use crate::etcd_cluster::{
 pub(crate) fn warn_of_last_backup(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
     warn_of_ca_backup(state, diagnostics);
-    let (mut retired, mut remaining) = (Vec::new(), Vec::new());
+    let mut retired = Vec::new();
+    let mut remaining = Vec::new();
     for key in state.nodes() {
         let Some(host) = state.host(key) else {
             continue;

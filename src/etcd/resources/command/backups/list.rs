@@ -113,7 +113,8 @@ async fn list(access: &HostAccess, place: Place<'_>, limit: u32) -> BackupListin
                 to_revision: window.to_revision,
             });
             listing.recovery_windows = windows.collect();
-            (listing.count, listing.total_bytes) = (response.count, response.total_bytes);
+            listing.count = response.count;
+            listing.total_bytes = response.total_bytes;
         }
         Err(error) => listing.error = Some(error),
     }

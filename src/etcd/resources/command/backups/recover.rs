@@ -28,7 +28,8 @@ use crate::{
 type Failure = Box<dyn Error>;
 
 pub(in crate::command) fn run(arguments: &RecoverArguments) -> CommandResult {
-    let (name, config) = (Name::parse(&arguments.cluster)?, config(arguments)?);
+    let name = Name::parse(&arguments.cluster)?;
+    let config = config(arguments)?;
     let mut diagnostics = point_in_time::check(&config);
     let settings = config.source.s3.or_default().place.checked(&mut diagnostics);
     if let Some(diagnostic) = diagnostics.0.iter().find(|diagnostic| diagnostic.is_error()) {
@@ -122,7 +123,8 @@ fn config(arguments: &RecoverArguments) -> Result<RestoreConfig, Failure> {
 
 /// Lists as many of the latest backups as there are `revisions`.
 fn list(catalogue: &Catalogue, revisions: Vec<Option<i64>>) -> BackupListing {
-    let (backups, tests) = (catalogue.backups(), catalogue.restore_tests());
+    let backups = catalogue.backups();
+    let tests = catalogue.restore_tests();
     let latest =
         backups.iter().zip(revisions).map(|((name, size), revision_at_least)| StoredBackup {
             revision_at_least,
@@ -155,8 +157,10 @@ async fn write(backup: &Backup, output: &Path, disables_auth: bool) -> Result<()
     }
     let (file, path) =
         tempfile::NamedTempFile::new_in(output.parent().unwrap_or(output))?.into_parts();
-    let (mut file, mut content) = (tokio::fs::File::from_std(file), Checked::default());
-    let (progress, mut done) = (Progress::bytes("downloading the snapshot"), 0);
+    let mut file = tokio::fs::File::from_std(file);
+    let mut content = Checked::default();
+    let progress = Progress::bytes("downloading the snapshot");
+    let mut done = 0;
     each_piece(backup, async |piece| {
         done += piece.len() as u64;
         progress.at(done, Some(backup.size()));
@@ -166,13 +170,15 @@ async fn write(backup: &Backup, output: &Path, disables_auth: bool) -> Result<()
     .await?;
     file.flush().await?;
     drop(progress);
-    let (found, expected) = (content.finish()?.sha256, backup.sha256());
+    let found = content.finish()?.sha256;
+    let expected = backup.sha256();
     if !expected.is_empty() && found != expected {
         return Err("the snapshot's checksum does not match its manifest".into());
     }
     if !backup.replay.deltas.is_empty() {
-        let ((sender, pieces), place, revision) =
-            (mpsc::channel(4), path.to_path_buf(), backup.replay.revision);
+        let (sender, pieces) = mpsc::channel(4);
+        let place = path.to_path_buf();
+        let revision = backup.replay.revision;
         let replay = tokio::task::spawn_blocking(move || {
             let progress = Progress::revisions("replaying the deltas");
             let deltas = BufReader::new(Pieces::new(pieces));

@@ -51,7 +51,8 @@ pub(super) async fn select(
         let cause = &problem.sentence;
         return Err(format!("{cause}. Name the clusters, or remove the host from --host").into());
     }
-    let (mut schedules, mut clusters) = (Vec::new(), Vec::new());
+    let mut schedules = Vec::new();
+    let mut clusters = Vec::new();
     for (resource, observed) in survey.resources() {
         let host = |(key, node): (&String, &NodeConfig)| {
             let fact = NodeKey::parse(key).ok().and_then(|key| observed.hosts.get(&key));

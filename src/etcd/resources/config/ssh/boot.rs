@@ -82,7 +82,8 @@ async fn until_ready(
     mut boot: Boot,
     last_reason: &mut String,
 ) {
-    let (started, mut pause) = (Instant::now(), FIRST_PAUSE);
+    let started = Instant::now();
+    let mut pause = FIRST_PAUSE;
     let mut has_waited = false;
     loop {
         let mut obstacle = check(context, target, &mut boot, has_waited).await;
@@ -93,7 +94,8 @@ async fn until_ready(
         let Some(reason) = obstacle else { return };
         let elapsed_s = started.elapsed().as_secs();
         tracing::info!("waiting for the host {} ({elapsed_s} s so far): {reason}", target.host);
-        (*last_reason, has_waited) = (reason, true);
+        *last_reason = reason;
+        has_waited = true;
         sleep(pause).await;
         pause = LONGEST_PAUSE.min(pause * 2);
     }

@@ -94,7 +94,8 @@ pub(crate) fn member_nodes(
 /// The handle to plan for a dependent. One that was stored without `ssh` is kept until the cluster
 /// changes otherwise, so that upgrading the provider plans nothing.
 pub(super) fn plan(prior: &Access, config: &Access) -> Attr<ClusterHandle> {
-    let (old, new) = (&prior.cluster, &config.cluster);
+    let old = &prior.cluster;
+    let new = &config.cluster;
     let logins = new.member(|handle| &handle.ssh);
     let has_pins = logins.entries().any(|(_, login)| !login.pinned_host_key.is_null());
     let stored = &prior.nodes;

@@ -55,7 +55,8 @@ pub(super) fn current(logins: &Logins, nodes: &Nodes, kept: &Map<String>) -> Map
 /// Keeps the key of each node that stays on its machine; the others are known after apply. `logins`
 /// is `None` while the provider's configuration is unknown.
 pub(super) fn plan(logins: Option<&Logins>, prior: &Access, nodes: &Nodes) -> Map<String> {
-    let (exists, pins) = (*prior != Access::default(), &prior.host_keys);
+    let exists = *prior != Access::default();
+    let pins = &prior.host_keys;
     if exists && prior.nodes.is_equivalent(nodes) {
         return pins.clone();
     }

@@ -48,7 +48,8 @@ pub(super) struct Departed {
 
 impl Departed {
     pub(super) fn of(desired: &Desired, known: &Observed, last: &Observed) -> Self {
-        let (state, mut departed) = (ClusterState::new(desired, last), Self::default());
+        let state = ClusterState::new(desired, last);
+        let mut departed = Self::default();
         for former in &desired.change.former {
             let is_unreachable = matches!(known.hosts.get(&former.key), Some(Fact::Unknown(_)));
             match state.departure(former) {
@@ -171,7 +172,8 @@ async fn of_nodes(
     let again = |observed: &Observed, key: &NodeKey| {
         let mut request = request(key);
         request.files.extend(data(&observed.located(desired, key), key));
-        let (key, owner) = (key.clone(), &owner);
+        let key = key.clone();
+        let owner = &owner;
         async move {
             let response =
                 tokio::time::timeout(limit, hosts.observe(&key, with_records(request))).await;

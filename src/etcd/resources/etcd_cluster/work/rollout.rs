@@ -130,7 +130,8 @@ impl<'a, 'b> Apply<'a, 'b> {
     }
 
     async fn perform(&mut self, task: Task, guards: Run) -> Result<(), Error> {
-        let (job, hosts) = (self.job, &self.job.target.hosts);
+        let job = self.job;
+        let hosts = &self.job.target.hosts;
         let result = match task {
             Task::Converge(target) => return Box::pin(self.converge(&target, guards)).await,
             Task::Observe(desired) => {

@@ -215,7 +215,8 @@ pub(crate) fn remove_learner(state: &ClusterState<'_>, key: &NodeKey) -> Option<
         return None;
     };
     may_leave(state, key, member.id).ok()?;
-    let (node, member_id) = (key.clone(), member.id);
+    let node = key.clone();
+    let member_id = member.id;
     Some([
         Step::RemoveMember { node: node.clone(), member_id, why: Removal::Lost },
         Step::StopMember { node },
@@ -245,7 +246,8 @@ fn obstacle(state: &ClusterState<'_>) -> Option<Obstacle> {
         return Some(Obstacle::Diagnosed(obstacle));
     }
     if let Some(unmanaged) = state.unknown_members().first() {
-        let (member, id) = (label(unmanaged), unmanaged.id);
+        let member = label(unmanaged);
+        let id = unmanaged.id;
         let etcdctl = names::etcdctl(&state.desired.name);
         return Some(Obstacle::UnmanagedMember { member, id, etcdctl });
     }

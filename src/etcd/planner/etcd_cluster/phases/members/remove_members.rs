@@ -54,7 +54,8 @@ fn joiners<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
 /// Describes the fault tolerance before a scale-up and after each promotion; `None` if the cluster
 /// does not grow.
 pub(crate) fn growth(before: &Desired, state: &ClusterState<'_>) -> Option<String> {
-    let (from, to) = (before.nodes.len(), state.desired.nodes.len());
+    let from = before.nodes.len();
+    let to = state.desired.nodes.len();
     let down = state.nodes().filter(|key| state.is_unreachable(key)).count();
     let tolerated = (from..=to).map(|voters| {
         let failures = Quorum::of(voters).fault_tolerance().saturating_sub(down);
@@ -108,7 +109,8 @@ fn clear_removed_manually(state: &ClusterState<'_>, removals: usize, plan: &mut 
 
 /// The former members that are due for removal.
 fn in_order_of_removal<'a>(state: &'a ClusterState<'_>) -> Vec<(&'a Former, &'a MemberFact)> {
-    let (mut listed, healthy) = (state.listed_former(), state.healthy_ids());
+    let mut listed = state.listed_former();
+    let healthy = state.healthy_ids();
     if !joiners(state).is_empty() {
         listed.retain(|(former, _)| !former.is_live);
     }

@@ -73,7 +73,8 @@ pub(crate) fn force_new_cluster(
         // A killed apply can leave the option behind, and the member's next start would then split
         // the cluster.
         if state.configuration(node).is_some_and(|file| file.forces_new_cluster()) {
-            let (node, requires_restart) = (node.clone(), false);
+            let node = node.clone();
+            let requires_restart = false;
             plan.push(Step::WriteFiles { node, requires_restart });
         }
         return;

@@ -43,7 +43,8 @@ pub(crate) fn stages(
             rollback: None,
         })))
     };
-    let (mut stages, mut previous) = (Vec::new(), None);
+    let mut stages = Vec::new();
+    let mut previous = None;
     for version in &path {
         if previous.is_some() {
             stages.push(Stage::Note(format!(
@@ -129,7 +130,8 @@ fn versions_of<'a>(
     let Some(former) = former.filter(|_| running.is_empty() && !replaces_all_data(state)) else {
         return running;
     };
-    let (from, to) = (former.minor, state.desired.version.minor);
+    let from = former.minor;
+    let to = state.desired.version.minor;
     let is_on_path = |version: &Version| (from.min(to)..=from.max(to)).contains(&version.minor);
     let with_data = keys.into_iter().filter(|key| state.has_data(key));
     with_data
@@ -168,7 +170,8 @@ fn down(highest: &Version, desired: &Version) -> Vec<Version> {
 }
 
 fn up(lowest: &Version, highest: &Version, desired: &Version) -> Vec<Version> {
-    let (mut path, mut at) = (Vec::new(), lowest.clone());
+    let mut path = Vec::new();
+    let mut at = lowest.clone();
     while at.minor < desired.minor {
         let Some(line) = version::line(&at) else {
             break;

@@ -24,7 +24,8 @@ pub(crate) const TRANSITION: Transition =
 #[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
 fn stages(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt> {
     let desired = state.desired;
-    let (mut stages, issuer) = (Vec::new(), &desired.issuer.name);
+    let mut stages = Vec::new();
+    let issuer = &desired.issuer.name;
     for next in stages_to_issuer(state) {
         if next.trust == Trust::Both {
             stages.push(Stage::Note(format!(

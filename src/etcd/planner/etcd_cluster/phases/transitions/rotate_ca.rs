@@ -127,7 +127,8 @@ fn require_announced_outage(
 
 #[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
 fn rotate(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt> {
-    let (desired, issuer) = (state.desired, &state.desired.issuer.name);
+    let desired = state.desired;
+    let issuer = &state.desired.issuer.name;
     let skip = |key| {
         let label = desired.label(key);
         Stage::Note(format!(

@@ -9,7 +9,8 @@ use crate::etcd_cluster::{
 };
 
 pub(crate) fn announce(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
-    let (before, desired) = (view.before.as_ref(), &view.desired);
+    let before = view.before.as_ref();
+    let desired = &view.desired;
     let new = desired.access();
     if let Some(flaw) = new.flaw() {
         diagnostics.push(flaw);
@@ -26,7 +27,8 @@ pub(crate) fn announce(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diag
         before.is_some_and(|before| before.issuer.fingerprint != desired.issuer.fingerprint);
     let has_other_roots =
         before.is_some_and(|before| before.trusted_roots != desired.trusted_roots);
-    let (mut gains, mut losses) = (Vec::new(), Vec::new());
+    let mut gains = Vec::new();
+    let mut losses = Vec::new();
     for caller in Caller::ALL {
         if caller == Caller::RevokedClient && !old.checks_revocation && !new.checks_revocation {
             continue;

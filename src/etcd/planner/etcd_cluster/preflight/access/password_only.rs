@@ -19,7 +19,8 @@ use crate::{
 /// Refuses a creation or a change that could open the client port of a cluster without
 /// authentication.
 pub(crate) fn check(view: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
-    let (before, desired) = (view.before.as_ref(), state.desired);
+    let before = view.before.as_ref();
+    let desired = state.desired;
     if let Some(before) =
         before.filter(|before| before.is_password_only != desired.is_password_only)
     {
@@ -51,7 +52,8 @@ pub(crate) fn check(view: &View, state: &ClusterState<'_>, diagnostics: &mut Dia
 
 fn refusal(before: Option<&Desired>, state: &ClusterState<'_>) -> Option<Diagnostic> {
     let desired = state.desired;
-    let (name, keys) = (&desired.name, || state.nodes());
+    let name = &desired.name;
+    let keys = || state.nodes();
     let enable_first = |why: String| {
         let hint = format!(
             "Apply the cluster without {ATTRIBUTE}, together with an etcd_rbac that enables \
@@ -119,7 +121,8 @@ pub fn check_snapshot(desired: &Desired, has_authentication: bool) -> Option<Dia
 
 /// These are not errors, which would block the apply that repairs the cluster.
 pub(crate) fn problems(state: &ClusterState<'_>) -> Vec<Problem> {
-    let (desired, mut found) = (state.desired, Vec::new());
+    let desired = state.desired;
+    let mut found = Vec::new();
     let name = &desired.name;
     if is_open(state) {
         let text = "authentication is disabled and clients need no certificate, so anyone can \

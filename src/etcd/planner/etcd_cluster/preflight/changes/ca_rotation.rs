@@ -84,7 +84,8 @@ pub(crate) fn check_roots(_: &View, state: &ClusterState<'_>, diagnostics: &mut 
 pub(crate) fn warn(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
     let stages = configurations(state);
-    let (first, members) = (&stages[0], desired.nodes.len());
+    let first = &stages[0];
+    let members = desired.nodes.len();
     let Some(exceptions) = &first.change.exceptions else {
         return;
     };

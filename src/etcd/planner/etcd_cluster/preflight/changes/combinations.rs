@@ -61,7 +61,8 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, diagnostics: &mut Diagn
 
 /// A CA rotation restarts each member twice, so it cannot be combined with other changes.
 fn check_ca_rotation(prior: &Desired, desired: &Desired, diagnostics: &mut Diagnostics) {
-    let (old, new) = (&prior.issuer.name, &desired.issuer.name);
+    let old = &prior.issuer.name;
+    let new = &desired.issuer.name;
     let others = [
         (Config::VERSION, prior.version != desired.version),
         (NODES, prior.nodes != desired.nodes),

@@ -20,7 +20,8 @@ use crate::{
 
 /// Refuses membership changes that would endanger the cluster or cannot be performed.
 pub(crate) fn check(before: &Desired, desired: &Desired, diagnostics: &mut Diagnostics) {
-    let (former, joining) = (former_members(before, desired), joining(before, desired));
+    let former = former_members(before, desired);
+    let joining = joining(before, desired);
     let moves = moves(before, desired);
     let stays = before.nodes.len() - former.len();
     if stays == 0 && moves.len() < 2 {

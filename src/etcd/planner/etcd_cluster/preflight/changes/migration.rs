@@ -132,7 +132,8 @@ fn check_directories(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
 /// Checks a change of a cluster against the stages of a migration.
 pub(crate) fn check_change(before: &Desired, desired: &Desired, diagnostics: &mut Diagnostics) {
     check_plaintext_port(Some(before), desired, diagnostics);
-    let (was, now) = (&before.migration, &desired.migration);
+    let was = &before.migration;
+    let now = &desired.migration;
     let mut refuse = |attribute: AttributeName, summary: &str, hint: &str| {
         let detail = "Nothing was changed.";
         diagnostics.error(attribute, summary, detail).hint(hint);
@@ -265,7 +266,8 @@ fn check_plaintext_port(
 /// so each text must also be true when the configuration already has the next stage.
 pub(crate) fn warn(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
-    let (what, migration) = (format!("Cluster {}", desired.name), &desired.migration);
+    let what = format!("Cluster {}", desired.name);
+    let migration = &desired.migration;
     if desired.is_migrating() {
         let has_joined = has_joined(state);
         let (detail, hint) = if !has_joined {

@@ -41,7 +41,8 @@ pub(crate) fn refuse_other_members(
     diagnostics: &mut Diagnostics,
 ) {
     let desired = state.desired;
-    let (places, leaving) = (former_places(before, desired), before.leaving(desired));
+    let places = former_places(before, desired);
+    let leaving = before.leaving(desired);
     let is_forced = places.keys().any(|key| has_lost_address(state, key));
     let is_lost = |key: &NodeKey| is_forced && leaving.contains(key) && state.host(key).is_none();
     let is_combined = !places.is_empty()

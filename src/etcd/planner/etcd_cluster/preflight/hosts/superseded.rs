@@ -132,8 +132,8 @@ fn refuse(
     if keys.is_empty() {
         return;
     }
-    let (name, host) =
-        (&state.desired.name, |key: &&NodeKey| state.desired.nodes[*key].host.clone());
+    let name = &state.desired.name;
+    let host = |key: &&NodeKey| state.desired.nodes[*key].host.clone();
     let (what, cause, condition) = match relation {
         Relation::Earlier => (
             "A superseded cluster",

@@ -23,7 +23,8 @@ pub(crate) fn refuses(
     if !registered.has_other_hosts(desired) || is_lost {
         return false;
     }
-    let (name, issuer) = (&desired.name, &desired.issuer);
+    let name = &desired.name;
+    let issuer = &desired.issuer;
     let hosts = [&registered.survivors[..], &registered.unreachable].concat();
     let finding =
         if registered.survivors.is_empty() { "which are unreachable" } else { "where SSH answers" };

@@ -86,7 +86,8 @@ pub(crate) fn check_leftovers(
     state: &ClusterState<'_>,
     diagnostics: &mut Diagnostics,
 ) {
-    let (desired, probes) = (state.desired, &view.answers.leftover_members);
+    let desired = state.desired;
+    let probes = &view.answers.leftover_members;
     let left = &leftovers(state);
     let Some(first) = left.first() else { return };
     let name = &desired.name;

@@ -22,7 +22,8 @@ const FIRST_WITH_HOSTNAME_LIST: Version = Version::new(3, 5, 15);
 
 /// Reports unsupported settings as errors, or as warnings if `before` already has them.
 pub(crate) fn check_settings(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
-    let (before, desired) = (view.before.as_ref(), &view.desired);
+    let before = view.before.as_ref();
+    let desired = &view.desired;
     let existing = before.map(faults).unwrap_or_default().0;
     let leaves_takeover =
         before.is_some_and(|before| before.trust == Trust::Kept) && desired.trust == Trust::Issuer;

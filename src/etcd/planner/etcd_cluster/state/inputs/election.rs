@@ -10,7 +10,8 @@ use crate::{etcd_cluster::change::Desired, observation::observed::Observed};
 /// responds without serving, and neither an alarm nor a denial explains that. A follower campaigns
 /// after one to two election timeouts.
 pub fn election_wait(desired: &Desired, observed: &Observed) -> Duration {
-    let (keys, quorum) = (|| desired.nodes.keys(), Quorum::of(desired.nodes.len()));
+    let keys = || desired.nodes.keys();
+    let quorum = Quorum::of(desired.nodes.len());
     let responses = keys().filter_map(|key| observed.member(key));
     let voters = responses
         .filter(|etcd| !etcd.is_learner && etcd.alarms.is_empty() && !etcd.permission.has_failed());

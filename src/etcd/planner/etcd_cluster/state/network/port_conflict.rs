@@ -14,7 +14,8 @@ use crate::{
 
 /// Describes a conflict, without the node prefix.
 pub(crate) fn describe(desired: &Desired, key: &NodeKey, conflict: &PortConflict) -> String {
-    let (service, unit) = (&conflict.service, names::unit(&desired.name, key));
+    let service = &conflict.service;
+    let unit = names::unit(&desired.name, key);
     match &conflict.held_address {
         Some(address) => format!(
             "{service} listens on {address} in place of {unit} and is not a member of this cluster"
@@ -58,7 +59,8 @@ pub(crate) fn refuse_enabled(
     let conflicts = state.host(key).into_iter().flat_map(|host| &host.port_conflicts);
     // The check of the ports reports services that listen.
     for conflict in conflicts.filter(|conflict| conflict.held_address.is_none()) {
-        let (service, host) = (&conflict.service, &state.desired.nodes[key].host);
+        let service = &conflict.service;
+        let host = &state.desired.nodes[key].host;
         if except != Some(service.as_str()) {
             diagnostics
                 .error(

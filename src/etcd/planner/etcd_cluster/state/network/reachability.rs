@@ -116,7 +116,8 @@ fn blocked_connections<'a>(state: &'a ClusterState<'_>, number: u16) -> BlockedC
 /// The hint for blocked peer connections, with the command for the firewall of each host that
 /// cannot be reached. A firewall that blocks one port of a member usually blocks the other too.
 pub fn firewall_hint(state: &ClusterState<'_>) -> String {
-    let (peer, client) = (state.desired.peer_port, state.desired.client_port);
+    let peer = state.desired.peer_port;
+    let client = state.desired.client_port;
     format!(
         "open TCP ports {peer} and {client} between all hosts of the cluster, and {client} to its \
          clients. {}",
@@ -135,7 +136,8 @@ fn advice(state: &ClusterState<'_>, ports: &[u16]) -> String {
 
 /// One sentence for each port that a firewall blocks between the hosts, with its hint.
 pub(crate) fn blocked_ports(state: &ClusterState<'_>) -> Vec<String> {
-    let (all, client) = (state.nodes().collect::<Vec<_>>(), state.desired.client_port);
+    let all = state.nodes().collect::<Vec<_>>();
+    let client = state.desired.client_port;
     let client_hint = format!(
         "open TCP port {client} to the clients and the other hosts. {}",
         advice(state, &[client])

@@ -69,7 +69,8 @@ pub(crate) fn obstacle(state: &ClusterState<'_>) -> Option<String> {
 
 /// This is not drift, because no apply can repair it.
 pub(crate) fn problem(state: &ClusterState<'_>) -> Option<Problem> {
-    let (name, obstacle) = (&state.desired.name, obstacle(state)?);
+    let name = &state.desired.name;
+    let obstacle = obstacle(state)?;
     let problem = Problem::new(ProblemKind::NameResolution, &obstacle)
         .summary(format!("Cluster {name}: members cannot resolve each other's names"))
         .detail(format!(

@@ -36,7 +36,8 @@ pub(crate) fn is_removal_started(state: &ClusterState<'_>) -> bool {
 /// being removed.
 pub(crate) fn has_joined(state: &ClusterState<'_>) -> bool {
     let is_voter = |key: &&NodeKey| matches!(state.standing(key), Standing::Voter(_));
-    let (nodes, voters) = (state.desired.nodes.len(), state.nodes().filter(is_voter).count());
+    let nodes = state.desired.nodes.len();
+    let voters = state.nodes().filter(is_voter).count();
     voters == nodes || (is_removal_started(state) && Quorum::of(nodes).is_met_by(voters))
 }
 

@@ -126,7 +126,8 @@ impl<'a> Reader<'a> {
     }
 
     fn node(&mut self, event: Event<'a>, depth: usize) -> Result<Node, String> {
-        let (nodes_before, bytes_before) = (self.nodes, self.bytes);
+        let nodes_before = self.nodes;
+        let bytes_before = self.bytes;
         self.nodes += 1;
         check_limit(self.nodes, MAX_NODES, "nodes")?;
         check_limit(depth, MAX_DEPTH, "levels of nesting")?;
@@ -156,7 +157,8 @@ impl<'a> Reader<'a> {
             _ => return Err("it ends unexpectedly".to_owned()),
         };
         if anchor != 0 {
-            let (nodes, bytes) = (self.nodes - nodes_before, self.bytes - bytes_before);
+            let nodes = self.nodes - nodes_before;
+            let bytes = self.bytes - bytes_before;
             self.anchors.insert(anchor, (node.clone(), nodes, bytes));
         }
         Ok(node)
@@ -177,7 +179,8 @@ impl<'a> Reader<'a> {
 /// A mapping from alternating keys and values. In go-yaml v2, a merge (`<<`) also replaces the keys
 /// before it.
 fn mapping(nodes: Vec<Node>) -> Node {
-    let (mut entries, mut nodes) = (BTreeMap::new(), nodes.into_iter());
+    let mut entries = BTreeMap::new();
+    let mut nodes = nodes.into_iter();
     while let Some((key, value)) = nodes.next().zip(nodes.next()) {
         match (key.text().to_lowercase().as_str(), value) {
             ("<<", Node::Map(merged)) => entries.extend(merged),

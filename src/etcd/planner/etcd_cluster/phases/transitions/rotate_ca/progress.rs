@@ -110,7 +110,9 @@ fn stranded_nodes<'a>(state: &'a ClusterState<'_>) -> impl Iterator<Item = &'a N
 fn needs_full_restart(state: &ClusterState<'_>) -> bool {
     let desired = state.desired;
     let next = desired.issuer.root_path();
-    let (mut of_former, mut of_next, mut facts) = (0, 0, 0);
+    let mut of_former = 0;
+    let mut of_next = 0;
+    let mut facts = 0;
     let is_rejoin_blocked = is_rejoin_blocked(state);
     for key in state.nodes() {
         let Some(host) = state.host(key) else {
