@@ -1,12 +1,8 @@
 //! The HTTP client for all registries: authentication, retries and timeouts.
 
-use std::{
-    collections::HashMap,
-    fmt,
-    sync::Arc,
-    time::{Duration, SystemTime},
-};
+use std::{collections::HashMap, fmt, sync::Arc, time::Duration};
 
+use backon::{BackoffBuilder, ExponentialBuilder};
 use bytes::Bytes;
 use reqwest::{
     Method, Response, StatusCode, Url,
@@ -239,7 +235,7 @@ impl Registries {
         if *failures >= settings.retries || is_too_long {
             return Err(error);
         }
-        let pause = requested.unwrap_or_else(|| pause(settings, *failures, random()));
+        let pause = requested.unwrap_or_else(|| pause(settings, *failures));
         *failures += 1;
         tracing::warn!(
             host = host_of(&error),
@@ -402,22 +398,18 @@ fn is_transient(status: StatusCode) -> bool {
         || status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED
 }
 
-/// Exponential backoff with jitter: `random`, from 0 to 1, scales it to between half and all of its
-/// value, so that requests that failed together do not retry together.
-fn pause(settings: &Settings, failures: u32, random: f64) -> Duration {
-    let whole = settings
-        .initial_backoff
-        .saturating_mul(2_u32.saturating_pow(failures))
-        .min(settings.max_backoff);
-    whole.mul_f64(0.5 + random / 2.0)
-}
-
-/// The clock's lowest digits, which are random enough for jitter.
-fn random() -> f64 {
-    let nanoseconds = SystemTime::now()
-        .duration_since(SystemTime::UNIX_EPOCH)
-        .map_or(0, |since| since.subsec_nanos());
-    f64::from(nanoseconds % 1_000_000) / 1e6
+/// Exponential backoff with jitter. The pause is between half and all of the backoff, so that
+/// requests that failed together do not retry together.
+fn pause(settings: &Settings, failures: u32) -> Duration {
+    // backon's jitter adds up to 100% to a delay, so both limits are halved.
+    let mut pauses = ExponentialBuilder::new()
+        .with_min_delay(settings.initial_backoff.min(settings.max_backoff) / 2)
+        .with_max_delay(settings.max_backoff / 2)
+        .with_factor(2.0)
+        .with_jitter()
+        .without_max_times()
+        .build();
+    pauses.nth(failures as usize).unwrap_or(settings.max_backoff)
 }
 
 fn host_of(error: &Error) -> &str {
@@ -442,11 +434,11 @@ mod tests {
             max_backoff: Duration::from_secs(6),
             ..Settings::default()
         };
-        let seconds = |failures, random| pause(&settings, failures, random).as_secs_f64();
-        assert!((seconds(0, 1.0) - 1.0).abs() < 1e-6);
-        assert!((seconds(0, 0.0) - 0.5).abs() < 1e-6);
-        assert!((seconds(2, 1.0) - 4.0).abs() < 1e-6);
-        assert!((seconds(60, 1.0) - 6.0).abs() < 1e-6);
+        for (failures, seconds) in [(0, 1), (2, 4), (60, 6)] {
+            let backoff = Duration::from_secs(seconds);
+            let pause = pause(&settings, failures);
+            assert!((backoff / 2..=backoff).contains(&pause), "{failures}: {pause:?}");
+        }
     }
 
     #[test]

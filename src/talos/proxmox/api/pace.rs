@@ -1,9 +1,8 @@
 //! Backoff and limits for polls and retries.
 
-use std::{
-    hash::{BuildHasher, Hasher, RandomState},
-    time::Duration,
-};
+use std::time::Duration;
+
+use backon::{BackoffBuilder, ExponentialBackoff, ExponentialBuilder};
 
 /// Delays and attempt limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,25 +33,53 @@ impl Default for Pace {
 
 impl Pace {
     pub(crate) fn delays(self) -> Delays {
-        Delays { next: self.first, max: self.max }
+        let divided_by = |divisor: u32| {
+            ExponentialBuilder::new()
+                .with_min_delay(self.first / divisor)
+                .with_max_delay(self.max / divisor)
+                .with_factor(1.5)
+                .without_max_times()
+        };
+        Delays { fixed: divided_by(2).build(), jittered: divided_by(4).with_jitter().build() }
     }
 }
 
-/// Grows from `first` to `most`.
+/// Endless delays that grow from [`Pace::first`] to [`Pace::max`]. Each is shortened by up to a
+/// quarter, so that concurrent callers do not retry together.
+///
+/// backon's jitter always adds up to 100%, so it is applied to only one part of the delay.
 #[derive(Debug)]
 pub(crate) struct Delays {
-    next: Duration,
-    max: Duration,
+    /// Half of the delay.
+    fixed: ExponentialBackoff,
+    /// Between a quarter and half of the delay.
+    jittered: ExponentialBackoff,
 }
 
 impl Delays {
-    /// Sleeps for the next delay, shortened by up to a quarter so that concurrent callers do not
-    /// retry together.
+    /// Sleeps for the next delay.
     pub(crate) async fn wait(&mut self) {
-        let quarter = self.next / 4;
-        let share = RandomState::new().build_hasher().finish() % 1024;
-        let jitter = quarter * u32::try_from(share).unwrap_or(0) / 1024;
-        tokio::time::sleep(self.next.saturating_sub(jitter)).await;
-        self.next = (self.next * 3 / 2).min(self.max);
+        tokio::time::sleep(self.next_delay()).await;
+    }
+
+    fn next_delay(&mut self) -> Duration {
+        self.fixed.next().unwrap_or_default() + self.jittered.next().unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn delays_grow_to_their_limit() {
+        let pace =
+            Pace { first: Duration::from_secs(4), max: Duration::from_secs(10), ..Pace::default() };
+        let mut delays = pace.delays();
+        for seconds in [4, 6, 9, 10, 10, 10] {
+            let longest = Duration::from_secs(seconds);
+            let delay = delays.next_delay();
+            assert!((longest * 3 / 4..=longest).contains(&delay), "{seconds}: {delay:?}");
+        }
     }
 }
