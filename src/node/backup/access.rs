@@ -70,11 +70,12 @@ pub(crate) async fn save_all(root: &Root, cluster_id: &str) -> Result<SaveAccess
 
 /// Does nothing for a cluster that has never had a user or a revocation.
 pub(super) async fn save(root: &Root, job: &Job, secrets: &Secrets) -> Result<(), Failed> {
-    let Some(directory) =
-        data_directory(root, job).filter(|_| job.s3.is_some() && job.has_member())
-    else {
+    let Some(directory) = data_directory(root, job) else {
         return Ok(());
     };
+    if job.s3.is_none() || !job.has_member() {
+        return Ok(());
+    }
     let place = root.checked_path(&directory)?;
     let unknown = |why: String| {
         Failed::new(Kind::NotYet, &directory, format!("the users and roles in {directory} {why}"))

@@ -67,7 +67,7 @@ pub(super) async fn attempt(
         let signs = !ca::is_standby(&Ledger::load(root)?, ca_directory);
         return Ok(done(text, before.object, signs));
     }
-    let claim_bucket = bucket.as_ref().filter(|_| !is_forced);
+    let claim_bucket = if is_forced { None } else { bucket.as_ref() };
     let turn = claim::turn(root, claim_bucket, &folder, job, taken_ms, BASE).await;
     let turn = turn.map_err(store_failure)?;
     if let Turn::Taken(name) = &turn
@@ -94,7 +94,10 @@ pub(super) async fn attempt(
         store::back_up(places, job.name.as_str(), &job.encryption, credentials, draft, chunks);
     let written = written.await.map_err(store_failure);
     let lost = written.as_ref().map_or(true, |written| written.lost.is_some());
-    if let (true, Turn::Ours(claim), Some(bucket)) = (lost, &turn, &bucket) {
+    if lost
+        && let Turn::Ours(claim) = &turn
+        && let Some(bucket) = &bucket
+    {
         claim::release(bucket, claim).await;
     }
     let written = written?;

@@ -15,7 +15,10 @@ use crate::{clock, ensure::check_mounted, files::root::Root};
 
 /// Prunes the bucket if this host is responsible for it, regardless of which host took the backup.
 pub(super) async fn bucket(root: &Root, job: &Job, secrets: &Secrets) -> Option<String> {
-    let s3 = job.s3.as_ref().filter(|_| job.cleans_bucket)?;
+    if !job.cleans_bucket {
+        return None;
+    }
+    let s3 = job.s3.as_ref()?;
     let folder = job.folder();
     let credentials = secrets.deleting.as_ref().or(secrets.writing.as_ref());
     let deleted = async {

@@ -125,9 +125,12 @@ async fn back_up_and_prune(
         let text = format!("The users, roles and revocations were not saved: {failed}.");
         done.warnings.push((Part::Users, text));
     }
-    let of_bucket = match unconfirmed.filter(|_| job.cleans_bucket) {
-        Some(why) => Some(format!("Expired backups were not deleted: {why}.")),
-        None => Box::pin(prune::bucket(root, job, secrets)).await,
+    let of_bucket = if job.cleans_bucket
+        && let Some(why) = unconfirmed
+    {
+        Some(format!("Expired backups were not deleted: {why}."))
+    } else {
+        Box::pin(prune::bucket(root, job, secrets)).await
     };
     done.warnings
         .extend(prune_warning.into_iter().chain(of_bucket).map(|text| (Part::Pruning, text)));
@@ -274,7 +277,7 @@ async fn attempt(
         job.directory = None;
     }
     let job = &job;
-    let claim_bucket = bucket.as_ref().filter(|_| !is_forced);
+    let claim_bucket = if is_forced { None } else { bucket.as_ref() };
     // A holder aborts at `limit`, so no host takes over from one that is still working.
     let turn = claim::turn(root, claim_bucket, &folder, job, clock::now_ms(), limit + BASE / 4);
     let turn = match turn.await {
@@ -314,7 +317,10 @@ async fn attempt(
         let message = format!("the backup timed out after {} s", limit.as_secs());
         Err(Failed::new(Kind::Deadline, job.cluster.as_str(), message))
     };
-    if let (Err(_), Turn::Ours(claim), Some(bucket)) = (&taken, &turn, &bucket) {
+    if taken.is_err()
+        && let Turn::Ours(claim) = &turn
+        && let Some(bucket) = &bucket
+    {
         claim::release(bucket, claim).await;
     }
     let written = taken?;
@@ -322,7 +328,9 @@ async fn attempt(
     if !is_forced {
         warnings.extend(Box::pin(stock::check_previous(root, configured, bucket.as_ref())).await);
     }
-    if let (Origin::Member(source), Some(_), Some(bucket)) = (&source, job.deltas, &bucket)
+    if job.deltas.is_some()
+        && let Origin::Member(source) = &source
+        && let Some(bucket) = &bucket
         && source.fact.linearizable
         && let Err(failed) =
             Box::pin(chain::join(root, configured, bucket, source, &written.name)).await

@@ -45,7 +45,10 @@ pub(super) async fn of(root: &Root, job: &Job, secrets: &Secrets, is_forced: boo
     }
     let doubt = if job.ca_directory.is_some() { None } else { doubt(root, job).await };
     let mut outage = None;
-    if let Some(why) = doubt.as_ref().filter(|_| !is_forced && !is_applying(root, job)) {
+    if let Some(why) = &doubt
+        && !is_forced
+        && !is_applying(root, job)
+    {
         let Err(failed) = source::find(root, &source::request(job)).await else {
             return Standing::Skipped(format!(
                 "this host leaves the run to the others, because {why}"

@@ -71,7 +71,10 @@ pub(super) fn check_directory(root: &Root, job: &Job, size: u64) -> Result<(), F
 /// How many backups like the schedule's newest fit in its directory once its older ones have
 /// expired. `None` for a CA, which is saved only when it changes.
 pub(super) fn capacity(root: &Root, job: &Job) -> Option<u64> {
-    let path = job.directory.as_ref().filter(|_| job.ca_directory.is_none())?;
+    if job.ca_directory.is_some() {
+        return None;
+    }
+    let path = job.directory.as_ref()?;
     let catalogue = Catalogue::new(directory(root, job)?.list().ok()?, None);
     let own = catalogue.backups().iter().filter(|(name, _)| {
         name.schedule == job.name.as_str() && name.history().id == job.history().id

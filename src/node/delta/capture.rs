@@ -222,7 +222,11 @@ impl Capture<'_> {
     async fn write_event(&mut self, event: &Event) -> Result<(), CaptureError> {
         let revision = revision(event);
         let is_next = (self.reached..=self.reached + 1).contains(&revision);
-        let pair = event.kv().filter(|_| is_next).ok_or(Gap::Skipped(self.reached + 1))?;
+        let skipped = Gap::Skipped(self.reached + 1);
+        if !is_next {
+            return Err(skipped.into());
+        }
+        let pair = event.kv().ok_or(skipped)?;
         self.reached = revision;
         self.unsaved = revision + 1;
         let key = Key::new(pair.key());

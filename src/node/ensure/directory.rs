@@ -34,7 +34,9 @@ pub(super) fn track(
     if found.as_ref().is_some_and(|found| !found.is_dir()) {
         return Err(Failed::unmanaged(&desired.path));
     }
-    if let Some(found) = found.as_ref().filter(|_| desired.shared) {
+    if desired.shared
+        && let Some(found) = &found
+    {
         check_not_unmanaged_data(root, &desired.path, found)?;
     }
     match ledger.ownership(&desired.path, owner) {

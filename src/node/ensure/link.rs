@@ -44,13 +44,14 @@ pub(crate) fn track(
     let is_new = ledger.ownership(&desired.path, owner) == Ownership::Unknown;
     if desired.shared {
         ledger.share(root, owner, &desired.path, SharedKind::Link, None);
-        if let Some(link) = ledger.shared.get_mut(&desired.path).filter(|_| is_new) {
+        if is_new && let Some(link) = ledger.shared.get_mut(&desired.path) {
             link.is_created = true;
         }
     } else {
         ledger.track(root, owner, &desired.path, ItemKind::Link, None);
-        let items = ledger.owners.get_mut(owner).map(|entry| &mut entry.items);
-        if let Some(link) = items.and_then(|items| items.get_mut(&desired.path)).filter(|_| is_new)
+        if is_new
+            && let Some(entry) = ledger.owners.get_mut(owner)
+            && let Some(link) = entry.items.get_mut(&desired.path)
         {
             link.is_created = true;
         }

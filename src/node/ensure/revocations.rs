@@ -67,10 +67,11 @@ pub(super) fn expand(root: &Root, item: &Revocations) -> Result<Vec<Item>, Faile
 /// The serial numbers in a CRL; `None` if it is damaged or was not written here.
 fn revoked(der: &[u8]) -> Option<BTreeSet<u64>> {
     let (rest, crl) = CertificateRevocationList::from_der(der).ok()?;
+    if !rest.is_empty() {
+        return None;
+    }
     let entries = crl.iter_revoked_certificates();
-    let serials = entries.map(|entry| u64::try_from(entry.serial()).ok());
-    let serials: Option<BTreeSet<u64>> = serials.collect();
-    serials.filter(|_| rest.is_empty())
+    entries.map(|entry| u64::try_from(entry.serial()).ok()).collect()
 }
 
 fn sign(cluster: &Name, serials: &BTreeSet<u64>) -> Result<Vec<u8>, rcgen::Error> {

@@ -41,7 +41,10 @@ pub(crate) async fn concatenate(
     sender: install::Sender,
 ) -> Result<(), Failed> {
     let ca_pem = requests.first().map(|first| first.ca_pem.clone()).unwrap_or_default();
-    for request in requests.into_iter().take_while(|_| !sender.is_closed()) {
+    for request in requests {
+        if sender.is_closed() {
+            break;
+        }
         let (mut chunks, feeding) =
             start(DownloadSnapshotRequest { ca_pem: ca_pem.clone(), ..request }).await?;
         let sender = &sender;

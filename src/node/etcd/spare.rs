@@ -85,8 +85,10 @@ pub(super) async fn give_up_leadership(
     own: &EtcdQuery,
     local: &EtcdFact,
 ) -> Result<(), Failed> {
-    let successor = other_voters(local).next().filter(|_| local.leader_id == local.member_id);
-    let Some(successor) = successor else {
+    if local.leader_id != local.member_id {
+        return Ok(());
+    }
+    let Some(successor) = other_voters(local).next() else {
         return Ok(());
     };
     let request = MemberRequest {

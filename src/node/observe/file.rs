@@ -37,8 +37,10 @@ pub(super) fn fact(
     };
     // A symbolic link always has mode 0777. For a parent of the binaries, its target decides who
     // can replace them.
-    let target =
-        install::linked_directory(root, &query.path).filter(|_| !ledger.is_data(&query.path));
+    let target = match install::linked_directory(root, &query.path) {
+        Some(target) if !ledger.is_data(&query.path) => Some(target),
+        _ => None,
+    };
     let access = target.as_ref().map_or(&found, |(_, target)| target);
     fact.mode = access.mode() & 0o7777;
     fact.user = names.user(root, access.uid());

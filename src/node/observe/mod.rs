@@ -101,9 +101,11 @@ pub(crate) async fn observe(
     // The error of the last renewal dry run may be fixed by now, so retry it. Only a refresh, which
     // asks for issuers, waits for this, and only if the CA is reachable.
     let reaches_ca = issuers.iter().any(|issuer| issuer.error.is_empty());
-    let failing = response.certificates.iter_mut();
-    let failing = failing.filter(|fact| !fact.renewal_error().is_empty() && reaches_ca);
-    futures::future::join_all(failing.map(|fact| renew::confirm(root, fact))).await;
+    if reaches_ca {
+        let certificates = response.certificates.iter_mut();
+        let failing = certificates.filter(|fact| !fact.renewal_error().is_empty());
+        futures::future::join_all(failing.map(|fact| renew::confirm(root, fact))).await;
+    }
     let (host, timer_helper) = host.map_err(|error| panicked(&error))?;
     response.host = Some(host);
     (response.timer_helper_version, response.is_timer_helper_other) = timer_helper;

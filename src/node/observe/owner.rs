@@ -34,7 +34,11 @@ pub(super) fn fact(root: &Root, ledger: &Ledger, name: &str, is_named: bool) -> 
             && matches!(shared.kind, SharedKind::File | SharedKind::Unit | SharedKind::Link)
     });
     let own = entry.items.iter().filter(|(_, item)| item.kind != ItemKind::Unit);
-    let examined = ledger.units(name).filter(|_| is_named);
+    let overrides = if is_named {
+        ledger.units(name).flat_map(|name| unit::overrides(root, name)).collect()
+    } else {
+        Vec::new()
+    };
     OwnerFact {
         owner: name.to_owned(),
         id: entry.id.clone(),
@@ -43,7 +47,7 @@ pub(super) fn fact(root: &Root, ledger: &Ledger, name: &str, is_named: bool) -> 
         changed_ms: entry.changed_ms,
         paths: own.map(|(path, _)| path).chain(shared.map(|(path, _)| path)).cloned().collect(),
         units: ledger.units(name).map(str::to_owned).collect(),
-        overrides: examined.flat_map(|name| unit::overrides(root, name)).collect(),
+        overrides,
         lacks_latest_backup: is_named && has_latest_backup(root, name) == Some(false),
     }
 }
@@ -74,6 +78,7 @@ pub(super) fn add_loaded_edits(
 ) {
     for (path, file) in loaded::edits(root, ledger, unit) {
         let is_requested = files.iter().any(|query| query.content && query.path == path);
-        unit.loaded_edits.push(LoadedEdit { path, content: file.content.filter(|_| is_requested) });
+        let content = if is_requested { file.content } else { None };
+        unit.loaded_edits.push(LoadedEdit { path, content });
     }
 }

@@ -102,10 +102,12 @@ fn process(root: &Root, pid: u32, place: &Path) -> Option<EtcdProcess> {
     let of = |path: &Path| fs::metadata(path).map(|found| (found.dev(), found.ino())).ok();
     let is_contained = of(&place.join("root")) != of(Path::new("/"));
     let file = configuration_file(&arguments, &environment);
-    let configuration = file.filter(|_| !is_contained).and_then(|file| {
+    let configuration = if !is_contained && let Some(file) = file {
         let base = if file.starts_with('/') { "root" } else { "cwd" };
         configuration(&place.join(base).join(file.trim_start_matches('/')))
-    });
+    } else {
+        None
+    };
     let user = fs::metadata(place).map(|found| found.uid());
     let unit = unit_of(&text("cgroup"));
     Some(EtcdProcess {

@@ -262,7 +262,7 @@ fn repair_links(root: &Root, ledger: &Ledger) -> Result<(), Failed> {
             .map(|other| Path::new(other).join(name))
             .filter(|binary| root.at(&binary.to_string_lossy()).exists())
             .max_by_key(|binary| ensure::binary_version(binary));
-        if let (false, Some(binary)) = (exists, newest) {
+        if !exists && let Some(binary) = newest {
             atomic::link(&place, &binary.to_string_lossy())?;
         }
     }

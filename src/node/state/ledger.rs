@@ -191,7 +191,9 @@ impl Ledger {
     /// Seeds the hash cache with the hashes recorded when the binaries were installed.
     pub(crate) fn seed_hash_cache(&self) {
         for shared in self.shared.values() {
-            if let (Some(identity), None) = (&shared.identity, &shared.pending) {
+            if shared.pending.is_none()
+                && let Some(identity) = &shared.identity
+            {
                 digest::remember(identity.clone(), shared.sha256.clone());
             }
         }

@@ -105,7 +105,9 @@ pub(crate) fn track(
     let found = user(root, &desired.name);
     let lacks_user = found.is_none();
     let key = format!("user:{}", desired.name);
-    if let Some(found) = found.filter(|_| !ledger.shared.contains_key(&key)) {
+    if let Some(found) = found
+        && !ledger.shared.contains_key(&key)
+    {
         check_dedicated(root, desired, &found)?;
     }
     ledger.share_key(owner, &key, SharedKind::User, lacks_user, None);
@@ -202,7 +204,9 @@ pub(crate) fn remove(root: &Root, ledger: &Ledger, key: &str) -> Result<(), Fail
 /// user's name unless that is another user's primary group, but other services may still run with
 /// it.
 fn keep_group(root: &Root, name: &str, gid: Option<u32>) -> Result<(), Failed> {
-    if let (Some(gid), None) = (gid, group(root, name)) {
+    if group(root, name).is_none()
+        && let Some(gid) = gid
+    {
         change(root, "groupadd", &["--system", "--gid", &gid.to_string(), "--", name])?;
     }
     Ok(())

@@ -46,8 +46,9 @@ pub(crate) async fn read(
 }
 
 fn databases(root: &Root, data_path: &str) -> Result<Vec<DatabaseFact>, Failed> {
-    let own = Tree::find(&root.checked_path(data_path)?)?.filter(Tree::holds_data);
-    let own = own.map(|_| data_path.to_owned());
+    let has_data =
+        Tree::find(&root.checked_path(data_path)?)?.is_some_and(|tree| tree.holds_data());
+    let own = has_data.then(|| data_path.to_owned());
     let paths = own.into_iter().chain(set_aside(root, data_path).into_iter().take(MAX_SET_ASIDE));
     let fact = |path: String| match summary(&root.at(&path)) {
         Ok(Summary { revision, raft_index, size_bytes, voters }) => {

@@ -124,7 +124,11 @@ fn lock_all(root: &Root) -> Result<Locked, Failed> {
     let mut down = Vec::new();
     for member in members::all(root)? {
         locks.push(member.lock(root, &holder)?);
-        if member.is_up()? { &mut up } else { &mut down }.push(member);
+        if member.is_up()? {
+            up.push(member);
+        } else {
+            down.push(member);
+        }
     }
     Ok(Locked { locks, up, down })
 }

@@ -26,9 +26,10 @@ pub(super) fn all(root: &Root) -> Result<Vec<Member>, Failed> {
     let ledger = local::ledger(root)?;
     let clusters = ledger.owners.iter().filter_map(|(name, owner)| {
         let cluster = member::cluster_of(name)?;
-        let is_converged = !member::is_run_by_another_tool(&owner.manifest);
-        let mut files = owner.items.keys().filter(|_| is_converged);
-        let found = files.find_map(|path| {
+        if member::is_run_by_another_tool(&owner.manifest) {
+            return Some(Member { cluster, name: String::new(), query: None });
+        }
+        let found = owner.items.keys().find_map(|path| {
             let name = path.rsplit('/').next()?.strip_suffix(member::CONFIGURATION_SUFFIX)?;
             let placed = local::read(root, path).ok();
             let query = placed.as_ref().map(local::query);

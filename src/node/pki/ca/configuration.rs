@@ -112,9 +112,13 @@ pub(super) fn render(
         "defaultTLSCertDuration": request.default_lifetime,
     });
     let mut dns_names = request.dns_names.clone();
-    let own = [LOCALHOST, "127.0.0.1"].map(str::to_owned);
-    let lacks_name = !dns_names.iter().any(|name| is_reserved_ca_name(name));
-    for name in own.into_iter().filter(|_| lacks_name).chain(kept.dns_names) {
+    let has_reserved_name = dns_names.iter().any(|name| is_reserved_ca_name(name));
+    let loopback_names = if has_reserved_name {
+        Vec::new()
+    } else {
+        vec![LOCALHOST.to_owned(), "127.0.0.1".to_owned()]
+    };
+    for name in loopback_names.into_iter().chain(kept.dns_names) {
         if !dns_names.contains(&name) {
             dns_names.push(name);
         }

@@ -98,12 +98,12 @@ pub(crate) fn initialise(
 /// step-ca trusts every certificate in this file, of which only the first is its own.
 fn remove_extra_roots(path: &Path) -> Result<(), Failed> {
     let text = bounded::text(path).unwrap_or_default();
-    match x509::first_in_pem(&text).filter(|_| pem::blocks(&text).len() > 1) {
-        Some(own) => {
-            atomic::write(path, pem::encode(pem::CERTIFICATE, &own).as_bytes(), root_ids(), 0o444)
-        }
-        None => Ok(()),
+    if let Some(own) = x509::first_in_pem(&text)
+        && pem::blocks(&text).len() > 1
+    {
+        atomic::write(path, pem::encode(pem::CERTIFICATE, &own).as_bytes(), root_ids(), 0o444)?;
     }
+    Ok(())
 }
 
 /// Creates the root and the intermediate if they are missing, or replaces the intermediate on

@@ -211,8 +211,10 @@ fn read_certificate(root: &Root, path: &str) -> Result<Vec<u8>, String> {
     let text = String::from_utf8_lossy(content.expose());
     let is_single = pem::blocks(&*text).len() == 1;
     let der = x509::first_in_pem(&text).filter(|der| X509Certificate::from_der(der).is_ok());
-    der.filter(|_| is_single)
-        .ok_or_else(|| format!("{path} does not contain exactly one certificate"))
+    if is_single && let Some(der) = der {
+        return Ok(der);
+    }
+    Err(format!("{path} does not contain exactly one certificate"))
 }
 
 fn is_key_of(certificate: &[u8], key: &Secret, password: &Secret) -> bool {

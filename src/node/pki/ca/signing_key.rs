@@ -87,10 +87,12 @@ pub(super) fn signs(
             .then_some(())
             .ok_or_else(|| format!("{key_file} does not match {certificate_file}"));
     }
-    let key = Encrypted::parse(text);
-    let Some(key) = key.filter(|_| public.len() == POINT_BYTES) else {
+    let Some(key) = Encrypted::parse(text) else {
         return Ok(());
     };
+    if public.len() != POINT_BYTES {
+        return Ok(());
+    }
     let pair = key
         .open(password.trim_ascii_end())
         .and_then(|der| {

@@ -119,9 +119,10 @@ pub(crate) fn place(
     let mut outcome = Outcome::NotNeeded;
     // ca.json is rendered on this host, and the ledger has its hash.
     for (name, mode) in FILES.into_iter().filter(|(name, _)| *name != super::CONFIGURATION) {
-        let (path, Some(content)) = (place.join(name), files.get(name)) else {
+        let Some(content) = files.get(name) else {
             continue;
         };
+        let path = place.join(name);
         let present = bounded::read(&path).map(|content| Secret::new(content.bytes));
         if let Ok(present) = present {
             if present.expose() == content.expose() {

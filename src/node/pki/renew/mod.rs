@@ -208,8 +208,9 @@ fn prepare(root: &Root, request: &Request, operator: Option<&str>) -> Result<Pre
     let text =
         |secret: &'_ Secret| std::str::from_utf8(secret.expose()).unwrap_or_default().to_owned();
     let name = known_name(root, &issuer);
-    let identity = (text(&chain), text(&key));
-    let identity = Some((identity.0.as_str(), identity.1.as_str()));
+    let chain_pem = text(&chain);
+    let key_pem = text(&key);
+    let identity = Some((chain_pem.as_str(), key_pem.as_str()));
     let client = ca::client(&issuer.root_pem, identity, name.as_deref())?;
     let urls = urls(root, &issuer);
     Ok(Prepared::Due(Box::new(Due {
@@ -310,7 +311,7 @@ async fn check_health(client: &reqwest::Client, url: String) -> Result<(), Strin
 fn known_name(root: &Root, issuer: &IssuerFile) -> Option<String> {
     let named: Option<ObservedName> =
         record::read(&named_path(root, &issuer.name), FORMAT).ok().flatten();
-    named.filter(|named| named.root == issuer.fingerprint).map(|_| reserved_ca_name(&issuer.name))
+    (named?.root == issuer.fingerprint).then(|| reserved_ca_name(&issuer.name))
 }
 
 /// Checks whether the CA now presents its reserved name, and records that. An unreachable CA is
