@@ -53,7 +53,8 @@ fn lenient(text: &str) -> Option<u64> {
         let (number, tail) = rest.split_at(rest.find(char::is_alphabetic)?);
         let (unit, tail) = tail.split_at(tail.bytes().take_while(u8::is_ascii_alphabetic).count());
         // "M" may be a month.
-        let factor: u64 = match &*if unit == "M" { unit.to_owned() } else { unit.to_lowercase() } {
+        let unit = if unit == "M" { unit.to_owned() } else { unit.to_lowercase() };
+        let factor: u64 = match unit.as_str() {
             "ms" => 1,
             "s" | "sec" | "second" | "seconds" => 1_000,
             "m" | "min" | "minute" | "minutes" => 60_000,

@@ -49,8 +49,10 @@ impl<'a> Endpoint<'a> {
         let (scheme, rest) = text.split_once("://")?;
         let (authority, rest) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
         let server = authority.rsplit('@').next()?;
-        let parts = server.rsplit_once(':').map(|(host, port)| (host, port.parse().ok()));
-        let (host, port) = parts.filter(|_| !server.ends_with(']')).unwrap_or((server, None));
+        let (host, port) = match server.rsplit_once(':') {
+            Some((host, port)) if !server.ends_with(']') => (host, port.parse().ok()),
+            _ => (server, None),
+        };
         let is_valid = matches!(scheme, "http" | "https") && !host.is_empty();
         is_valid.then(|| Self {
             scheme,

@@ -126,8 +126,7 @@ impl Node {
         timing: &Timing,
         operator: Operator,
     ) -> Result<Self, Error> {
-        let Launched { pipe, watch, version } = launched;
-        let program = watch;
+        let Launched { pipe, watch: program, version } = launched;
         let carrier = Box::new(Ssh { session, program });
         Self::open(host, pipe, carrier, version, timing, operator).await
     }

@@ -223,7 +223,7 @@ impl Connect for Connections {
             }
             let profile = &target.profile;
             let is_direct = profile.bastion.is_none() && profile.proxy_command.is_none();
-            let brief = profile.timing.brief.filter(|_| patience.is_brief() && is_direct);
+            let brief = if patience.is_brief() && is_direct { profile.timing.brief } else { None };
             let has_failed = state.timed_out_recently()
                 || (brief.is_some() && self.reachability.has_failed(target));
             let is_due =
@@ -364,11 +364,11 @@ impl Connections {
             user: target.user(),
             // Root needs no sudo, so a host that prompts anyway is trying to obtain the password of
             // other hosts.
-            sudo_password: target
-                .profile
-                .sudo_password
-                .as_ref()
-                .filter(|_| target.user() != "root"),
+            sudo_password: if target.user() == "root" {
+                None
+            } else {
+                target.profile.sudo_password.as_ref()
+            },
             helpers: &self.helpers,
             cache: &self.cache,
             trust: Trust::Name,

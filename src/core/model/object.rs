@@ -60,7 +60,8 @@ pub trait Model: Clone + Default + PartialEq + Send + Sync + 'static {
         let mut part = Self::of(value);
         let before = part.to_value();
         change(&mut part);
-        let (Value::Map(attributes), after) = (value, part.to_value()) else {
+        let after = part.to_value();
+        let Value::Map(attributes) = value else {
             return;
         };
         for (name, attribute) in attributes {

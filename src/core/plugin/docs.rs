@@ -42,7 +42,7 @@ pub fn page(page: &Page<'_>, schema: &Schema) -> String {
     overview(&mut text, &schema.block, groups);
     text.push_str("## Example Usage\n\n");
     for (index, example) in examples.iter().enumerate() {
-        let heading = example.strip_prefix("# ").filter(|_| index > 0);
+        let heading = if index > 0 { example.strip_prefix("# ") } else { None };
         let hcl = match heading.and_then(|text| text.split_once("\n\n")) {
             Some((heading, hcl)) => {
                 let _ = write!(text, "### {heading}\n\n");
@@ -151,7 +151,9 @@ fn block<'a>(text: &mut String, block: &'a Block, parent: &str, rendered: &mut R
         }
         text.push('\n');
     }
-    rendered.extend((!parent.is_empty()).then(|| (parent.to_owned(), block)));
+    if !parent.is_empty() {
+        rendered.push((parent.to_owned(), block));
+    }
     block_sections(text, block, parent, rendered);
 }
 
@@ -289,7 +291,10 @@ fn find_undescribed(
     if !is_sentence(description) {
         missing.push(path.to_owned());
     }
-    let Some(object) = ty.element_object().filter(|_| !description.contains(REFERENCE)) else {
+    if description.contains(REFERENCE) {
+        return;
+    }
+    let Some(object) = ty.element_object() else {
         return;
     };
     let deeper = format!("{indent}  ");

@@ -7,8 +7,8 @@ use std::{
 };
 
 /// Core sets this variable. Without it, the plugin knows that a user started it directly.
-const COOKIE: (&str, &str) =
-    ("TF_PLUGIN_MAGIC_COOKIE", "d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2");
+const COOKIE_VARIABLE: &str = "TF_PLUGIN_MAGIC_COOKIE";
+const COOKIE_VALUE: &str = "d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2";
 
 /// Version of `tfplugin5`.
 const PROTOCOL: u32 = 5;
@@ -42,12 +42,12 @@ pub(crate) enum Error {
 
 /// Whether Terraform or OpenTofu started this process, as opposed to a user.
 pub fn is_started_by_core() -> bool {
-    std::env::var(COOKIE.0).is_ok_and(|cookie| cookie == COOKIE.1)
+    std::env::var(COOKIE_VARIABLE).is_ok_and(|cookie| cookie == COOKIE_VALUE)
 }
 
 impl Handshake {
     pub(crate) fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, Error> {
-        if variable(COOKIE.0).as_deref() != Some(COOKIE.1) {
+        if variable(COOKIE_VARIABLE).as_deref() != Some(COOKIE_VALUE) {
             return Err(Error::NotStartedByCore);
         }
         if let Some(versions) = variable("PLUGIN_PROTOCOL_VERSIONS") {
@@ -123,10 +123,10 @@ mod tests {
     #[test]
     fn selects_protocol_five_in_any_order() {
         for versions in ["5,6", "6,5", "5"] {
-            let pairs = [COOKIE, ("PLUGIN_PROTOCOL_VERSIONS", versions)];
+            let pairs = [(COOKIE_VARIABLE, COOKIE_VALUE), ("PLUGIN_PROTOCOL_VERSIONS", versions)];
             assert!(Handshake::read(environment(&pairs)).is_ok(), "{versions}");
         }
-        let pairs = [COOKIE, ("PLUGIN_PROTOCOL_VERSIONS", "6")];
+        let pairs = [(COOKIE_VARIABLE, COOKIE_VALUE), ("PLUGIN_PROTOCOL_VERSIONS", "6")];
         assert_error(Handshake::read(environment(&pairs)), "NoCommonVersion");
     }
 }

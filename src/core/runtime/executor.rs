@@ -176,11 +176,13 @@ pub struct Limits {
 /// many times.
 const MAX_REPEATS: usize = 3;
 
-/// The initial and the maximum delay between retries.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(2));
+/// The delay before the first retry. It doubles up to [`MAX_RETRY_DELAY`].
+const FIRST_RETRY_DELAY: Duration = Duration::from_millis(50);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(2);
 
-/// When the log first says that a step is still running, and how often it repeats that.
-const REMINDERS: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(10));
+/// How long a step runs before the log first reports that it is still running.
+const FIRST_REMINDER_DELAY: Duration = Duration::from_secs(2);
+const REMINDER_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Runs `work` to completion, and returns the steps that changed something, in order.
 ///
@@ -196,7 +198,7 @@ pub async fn run<W: Work>(
     let mut previous: Option<Vec<W::Step>> = None;
     let mut repeats: Vec<(Vec<W::Step>, usize)> = Vec::new();
     let mut round = 0_usize;
-    let mut pause = PAUSES.0;
+    let mut pause = FIRST_RETRY_DELAY;
     loop {
         let next = observe(work, deadline, &limits).await?;
         let Some(first) = next.wave.first() else {
@@ -252,7 +254,7 @@ async fn observe<W: Work>(
     deadline: Instant,
     limits: &Limits,
 ) -> Result<Next<W::Step>, Error<W::Step, W::Error>> {
-    let mut pause = PAUSES.0;
+    let mut pause = FIRST_RETRY_DELAY;
     loop {
         let error = match work.next().await {
             Ok(next) => return Ok(next),
@@ -327,7 +329,7 @@ async fn in_order<W: Work>(
             debug!(step = %step, step_index = round, elapsed_ms, "step done");
         }
         // A wait changes nothing, but its reminders need an end.
-        if ensure != Ensure::NotNeeded || began.elapsed() >= REMINDERS.0 {
+        if ensure != Ensure::NotNeeded || began.elapsed() >= FIRST_REMINDER_DELAY {
             info!("{step:#}: done in {:.1} s", began.elapsed().as_secs_f32());
         }
         let mut ended = ended.lock().expect("no holder panics");
@@ -342,14 +344,14 @@ async fn remind(step: &(impl Display + Sync), obstacle: &Mutex<Option<String>>) 
         return std::future::pending().await;
     }
     let began = Instant::now();
-    let mut elapsed = REMINDERS.0;
+    let mut elapsed = FIRST_REMINDER_DELAY;
     loop {
         sleep_until(began + elapsed).await;
         let reason = lock_ignoring_poison(obstacle)
             .as_ref()
             .map(|error| format!(" (last attempt: {error})"));
         info!("{step:#}: running for {} s{}", elapsed.as_secs(), reason.unwrap_or_default());
-        elapsed += REMINDERS.1;
+        elapsed += REMINDER_INTERVAL;
     }
 }
 
@@ -360,7 +362,7 @@ async fn run_step<W: Work>(
     limits: &Limits,
     obstacle: &Mutex<Option<String>>,
 ) -> Result<Ensure, Error<W::Step, W::Error>> {
-    let mut pause = PAUSES.0;
+    let mut pause = FIRST_RETRY_DELAY;
     let mut attempt = 1_u32;
     let mut last = None;
     let failed = |source| Error::Step { step: step.clone(), source, left: Vec::new() };
@@ -423,7 +425,7 @@ async fn back_off(pause: &mut Duration, limits: &Limits) {
     let mut stop = limits.stop.clone();
     // Both outcomes are normal: the delay has passed, or the caller will see the interrupt.
     let _ = tokio::time::timeout(*pause, stop.wait_for(|stop| *stop)).await;
-    *pause = (*pause * 2).min(PAUSES.1);
+    *pause = (*pause * 2).min(MAX_RETRY_DELAY);
 }
 
 #[cfg(test)]

@@ -135,7 +135,9 @@ pub async fn back_up(
         file.write(&text)?;
         file.complete()?;
     }
-    if let (Some(bucket), None) = (places.bucket, &copies.lost) {
+    if let Some(bucket) = places.bucket
+        && copies.lost.is_none()
+    {
         // No other run writes this name, so an existing manifest is from an attempt whose response
         // was lost.
         bucket.create(&format!("{}{}", places.folder, name.manifest()), text).await?;

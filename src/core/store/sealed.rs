@@ -195,7 +195,10 @@ impl<P: AsRef<[u8]>> Read for Pieces<P> {
     fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
         while self.read == self.piece.as_ref().len() {
             match self.from.blocking_recv() {
-                Some(piece) => (self.piece, self.read) = (piece?, 0),
+                Some(piece) => {
+                    self.piece = piece?;
+                    self.read = 0;
+                }
                 None => return Ok(0),
             }
         }

@@ -35,13 +35,18 @@ impl Source {
         if let Some(bucket) = places.bucket {
             histories = Histories::read(id, &bucket.list(places.folder).await?);
         }
-        if let Some(directory) = places.directory.filter(|_| histories.is_empty()) {
+        if histories.is_empty()
+            && let Some(directory) = places.directory
+        {
             histories = Histories::read(id, &directory.list()?);
         }
         let mut voters = Vec::new();
         let mut faults = Vec::new();
         for probe in join_all(addresses.iter().map(|address| api.probe(address))).await {
-            probe.map_or_else(|why| faults.push(why), |voter| voters.push(voter));
+            match probe {
+                Ok(voter) => voters.push(voter),
+                Err(why) => faults.push(why),
+            }
         }
         let positions: Vec<_> = voters.iter().map(|one| (&one.address, &one.position)).collect();
         let selection = histories.select(&positions).ok_or(Error::Unavailable(faults))?;
@@ -75,7 +80,10 @@ impl Source {
             match bucket.create(&format!("{}{record}", places.folder), Vec::new()).await {
                 Ok(_) => {}
                 Err(error) if places.directory.is_none() => return Err(error.into()),
-                Err(error) => (places.bucket, lost) = (None, Some(error)),
+                Err(error) => {
+                    places.bucket = None;
+                    lost = Some(error);
+                }
             }
         }
         let mut faults = Vec::new();

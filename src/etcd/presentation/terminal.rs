@@ -107,7 +107,9 @@ pub fn diagnosis(
     }];
     let checked = checks.iter().filter(|check| check.obstacle.is_none());
     let checked: Vec<&str> = checked.map(|check| check.subject.as_str()).collect();
-    lines.extend((!checked.is_empty()).then(|| format!("Checked {}.", checked.join(", "))));
+    if !checked.is_empty() {
+        lines.push(format!("Checked {}.", checked.join(", ")));
+    }
     lines.extend(checks.iter().filter_map(|check| {
         Some(format!("Could not check {}: {}.", check.subject, check.obstacle.as_ref()?))
     }));

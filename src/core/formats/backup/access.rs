@@ -37,6 +37,9 @@ impl Rules {
 
     /// The names of the users that can log in.
     pub fn users_with_password(&self) -> Vec<String> {
+        if !self.is_enabled {
+            return Vec::new();
+        }
         let users = self.buckets.get("authUsers").into_iter().flatten();
         let names = users.filter_map(|(name, user)| {
             let name = hex::decode(name).ok()?;
@@ -47,7 +50,7 @@ impl Rules {
             let has_password = user.get(1 + length_bytes + name.len()) == Some(&0x12);
             has_password.then(|| String::from_utf8_lossy(&name).into_owned())
         });
-        names.filter(|_| self.is_enabled).collect()
+        names.collect()
     }
 
     pub fn parse(text: &str) -> Option<Self> {

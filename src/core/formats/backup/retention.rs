@@ -29,7 +29,9 @@ pub fn complete(files: &[Listed]) -> Vec<(BackupName, u64)> {
     }
     let complete_backups = parts.into_iter().rev();
     complete_backups
-        .filter_map(|(name, (size, has_manifest))| Some((name, size.filter(|_| has_manifest)?)))
+        .filter_map(
+            |(name, (size, has_manifest))| if has_manifest { Some((name, size?)) } else { None },
+        )
         .collect()
 }
 

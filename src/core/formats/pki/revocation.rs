@@ -33,7 +33,10 @@ pub fn copy_path(cluster: &Name) -> String {
 
 /// The serial number of all revocable certificates of the resource with this ID.
 pub fn serial(id: &str) -> Option<u64> {
-    u64::from_str_radix(id, 16).ok().filter(|_| id.len() == 16)
+    if id.len() != 16 {
+        return None;
+    }
+    u64::from_str_radix(id, 16).ok()
 }
 
 /// The serial numbers in a list. Other lines are ignored.

@@ -192,7 +192,9 @@ impl Settings {
             profile.timing.connect = limit;
             profile.timing.brief = None;
         }
-        if let Some(limit) = self.command_timeout.filter(|_| self.connect_timeout.is_none()) {
+        if self.connect_timeout.is_none()
+            && let Some(limit) = self.command_timeout
+        {
             profile.timing.connect = limit;
         }
         Ok(SshTarget {

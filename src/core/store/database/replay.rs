@@ -175,7 +175,7 @@ impl Replay {
             return Err(ReplayError::Missing(start + 1));
         }
         // A delta of the same history repeats the last change that the database has.
-        let mut unconfirmed = self.last_put.clone().filter(|_| from < to && start <= to);
+        let mut unconfirmed = if from < to && start <= to { self.last_put.clone() } else { None };
         let mut ttls = BTreeMap::new();
         loop {
             let malformed = ReplayError::Malformed(self.revision);

@@ -53,13 +53,15 @@ impl Catalogue {
             sentences.push(format!("The latest recovery point is that of {}.", from(&latest)));
         }
         let unreachable_s = current.unreachable_delta_s(&choice.snapshot.cluster_id);
-        sentences.extend(unreachable_s.filter(|_| !self.skips_deltas).map(|at_s| {
-            format!(
+        if !self.skips_deltas
+            && let Some(at_s) = unreachable_s
+        {
+            sentences.push(format!(
                 "Deltas were saved until {}, but no unbroken chain leads to them from this \
                  snapshot.",
                 time(at_s)
-            )
-        }));
+            ));
+        }
         let is_skipped =
             |name: &&BackupName| name.history().id == history.id && self.is_postdated(name);
         sentences.extend(self.snapshots.iter().rfind(is_skipped).map(|name| {

@@ -47,7 +47,8 @@ pub fn starts(entries: &[Entry], timeline: &Timeline) -> Vec<i64> {
     };
     let saved = own(EntryKind::Delta).map(|delta| delta.to).max();
     let base = own(EntryKind::Base).map(|base| base.from).max();
-    saved.into_iter().chain(base.filter(|_| base > saved)).collect()
+    let later_base = if base > saved { base } else { None };
+    saved.into_iter().chain(later_base).collect()
 }
 
 #[cfg(test)]

@@ -116,7 +116,7 @@ impl Database {
         let mut node = self.root(bucket)?;
         while !node.is_leaf {
             // The last child is rewritten, and then added again.
-            let child = node.elements.pop().filter(|_| levels.len() < MAX_DEPTH);
+            let child = if levels.len() < MAX_DEPTH { node.elements.pop() } else { None };
             let child = child.ok_or_else(|| corrupt("a branch leads to no leaf"))?;
             levels.push(node);
             node = self.pages.read(child.tag)?;
