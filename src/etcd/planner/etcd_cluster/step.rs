@@ -275,7 +275,8 @@ impl Step {
             | Self::AwaitHealthy { nodes }
             | Self::Reconnect { nodes }
             | Self::RestartTogether { nodes } => nodes.first(),
-            _ => self.node().filter(|_| self.disrupts()),
+            _ if self.disrupts() => self.node(),
+            _ => None,
         }
     }
 

@@ -189,7 +189,9 @@ impl Run {
         };
         let state = &ClusterState::new(desired, observed);
         let forgotten = forgotten(state);
-        if let (Some(key), true) = (forgotten.first(), self.announced.is_some()) {
+        if self.announced.is_some()
+            && let Some(key) = forgotten.first()
+        {
             let host = &desired.nodes[*key].host;
             return refuse(
                 format!("the ledger on {host} no longer lists this cluster"),

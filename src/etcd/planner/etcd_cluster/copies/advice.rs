@@ -160,7 +160,9 @@ fn recovery(state: &ClusterState<'_>, copies: &Copies) -> Vec<Instruction> {
             let chosen =
                 candidates.max_by_key(|copy| copies.rank(copy)).expect("one of them exists");
             let mut all = vec![Note(verdict(state, copies, chosen))];
-            if let (Place::Bucket(bucket), None) = (&chosen.place, chosen.revision.known()) {
+            if let Place::Bucket(bucket) = &chosen.place
+                && chosen.revision.known().is_none()
+            {
                 all.push(Instruction::Run(recover_command(name, Some(&bucket.s3))));
             }
             all.extend(from(chosen));

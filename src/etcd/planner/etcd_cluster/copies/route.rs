@@ -75,7 +75,7 @@ pub fn recover_command(cluster: impl std::fmt::Display, s3: Option<&S3>) -> Stri
         ("region", Some(s3.region.as_str())),
         ("endpoint", s3.endpoint.as_deref()),
         ("path-style", unusual_path_style(s3)),
-        ("ca-file", s3.ca_pem.as_ref().map(|_| BUCKET_CA_FILE)),
+        ("ca-file", s3.ca_pem.is_some().then_some(BUCKET_CA_FILE)),
     ];
     for (flag, value) in flags {
         if let Some(value) = value {
@@ -287,7 +287,7 @@ fn block(
             ("region", Some(quoted(&s3.region))),
             ("endpoint", s3.endpoint.as_deref().map(quoted)),
             ("path_style", unusual_path_style(s3).map(str::to_owned)),
-            ("ca_certificate", s3.ca_pem.as_ref().map(|_| format!("file(\"{BUCKET_CA_FILE}\")"))),
+            ("ca_certificate", s3.ca_pem.is_some().then(|| format!("file(\"{BUCKET_CA_FILE}\")"))),
         ];
         let settings: Vec<_> =
             settings.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();

@@ -38,7 +38,10 @@ pub(crate) fn refuse(view: &View<Desired>, forecast: &StageWalks, diagnostics: &
     let desired = &view.desired;
     // With other certificates, the apply sees other members and permissions than the refresh did.
     let changes_credentials = desired.change.former_issuer.is_some() || desired.change.was_kept;
-    let Some(first) = forecast.walks.first().filter(|_| !changes_credentials) else {
+    if changes_credentials {
+        return;
+    }
+    let Some(first) = forecast.walks.first() else {
         return;
     };
     let mut refusals = Diagnostics::default();

@@ -96,8 +96,8 @@ pub(crate) fn serving(stage: &Desired, observed: &Observed, nodes: &[&NodeKey]) 
     expected.hosts.retain(|key, _| stage.nodes.contains_key(key));
     for (key, fact) in &mut expected.hosts {
         let Fact::Known(host) = fact else { continue };
-        let entry = entries.iter().find(|(node, _)| *node == key);
-        let entry = entry.filter(|_| nodes.contains(&key) || observed.is_healthy(key));
+        let is_serving = nodes.contains(&key) || observed.is_healthy(key);
+        let entry = if is_serving { entries.iter().find(|(node, _)| *node == key) } else { None };
         let version = running(stage, observed, key).unwrap_or_else(|| stage.version.clone());
         host.etcd = entry.map(|(_, entry)| healthy(entry.id, &version, &members));
     }

@@ -187,7 +187,11 @@ impl StageWalks {
         });
         let (before, after) = steps.split_at(first_join.unwrap_or(0));
         self.lines.extend(summary::lines(before));
-        self.lines.extend(self.scale_up.take_if(|_| first_join.is_some()).map(|(line, _)| line));
+        if first_join.is_some()
+            && let Some((line, _)) = self.scale_up.take()
+        {
+            self.lines.push(line);
+        }
         self.lines.extend(summary::lines(after));
         self.steps.extend(steps);
     }

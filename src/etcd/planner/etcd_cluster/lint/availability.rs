@@ -75,7 +75,7 @@ pub(super) fn reconnect(evidence: Evidence<'_>, nodes: &[NodeKey]) -> Option<&'s
     if nodes.iter().any(may_be_reachable) {
         return Some("a member may still have its previous address");
     }
-    evidence.healthy_with_old().next().map(|_| "a member is serving clients")
+    evidence.healthy_with_old().next().is_some().then_some("a member is serving clients")
 }
 
 /// A member must have quorum to lead, to provide a snapshot or to change the storage version.

@@ -63,7 +63,9 @@ fn agreeing_quorum(evidence: Evidence<'_>) -> Option<BTreeSet<u64>> {
     let voters = evidence.voters();
     let mut groups: BTreeMap<(u64, &str), BTreeSet<u64>> = BTreeMap::new();
     for etcd in evidence.healthy() {
-        if let Some(hash) = etcd.data_hash.as_ref().filter(|_| voters.contains(&etcd.member_id)) {
+        if let Some(hash) = &etcd.data_hash
+            && voters.contains(&etcd.member_id)
+        {
             groups.entry((etcd.cluster_id, hash)).or_default().insert(etcd.member_id);
         }
     }

@@ -150,8 +150,7 @@ pub(super) fn joining_hosts(view: &View, state: &ClusterState<'_>, diagnostics: 
     let Some(before) = &view.before else { return };
     let mut joining = joining(before, &view.desired);
     joining.nodes.retain(|key, _| {
-        let host = state.host(key).filter(|_| view.joining.contains(key));
-        host.is_some_and(|host| host.owner.is_none())
+        view.joining.contains(key) && state.host(key).is_some_and(|host| host.owner.is_none())
     });
     if !joining.nodes.is_empty() {
         admit(&state.towards(&joining), Some(&view.desired.id), diagnostics);

@@ -25,7 +25,9 @@ impl Config {
     /// Replaces checksums that came from a mirror with those that the provider now knows.
     pub(super) fn correct_pins(&mut self, archives: &Archives) {
         let pins = self.release_sha256.to_map();
-        if let Some(version) = self.known_version().filter(|_| !pins.is_empty()) {
+        if let Some(version) = self.known_version()
+            && !pins.is_empty()
+        {
             self.release_sha256 = corrected(pins, &version, archives).into_iter().collect();
         }
     }

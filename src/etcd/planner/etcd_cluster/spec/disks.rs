@@ -138,7 +138,7 @@ impl Paths {
 
     /// The directories that exist once the member has started, one on each of its disks.
     pub fn contents(&self) -> Vec<String> {
-        let database = self.wal_parent.as_ref().map(|_| format!("{}/member/snap", self.data));
+        let database = self.wal_parent.is_some().then(|| format!("{}/member/snap", self.data));
         std::iter::once(self.wal()).chain(database).collect()
     }
 

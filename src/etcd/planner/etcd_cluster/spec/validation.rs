@@ -312,7 +312,9 @@ fn check_distinct_ports(config: &Config, ports: [Option<u16>; 4], diagnostics: &
     for (index, ((name, written), port)) in named.iter().zip(ports).enumerate() {
         let mut earlier = named.iter().zip(ports).take(index);
         let duplicate = earlier.find(|(_, other)| port.is_some() && *other == port);
-        if let (Some(((other, _), _)), Some(port)) = (duplicate, port) {
+        if let Some(((other, _), _)) = duplicate
+            && let Some(port) = port
+        {
             let place = if written.known().is_some() { name } else { other };
             diagnostics.error(
                 *place,
@@ -338,7 +340,9 @@ fn read_disks(config: &Config, diagnostics: &mut Diagnostics) -> Disks {
 /// Validates `defragmentation_hour`.
 fn read_hour(hour: Option<i64>, diagnostics: &mut Diagnostics) -> Option<u8> {
     let read = hour.and_then(|hour| u8::try_from(hour).ok().filter(|hour| *hour < 24));
-    if let Some(hour) = hour.filter(|_| read.is_none()) {
+    if let Some(hour) = hour
+        && read.is_none()
+    {
         diagnostics.error(
             Config::DEFRAGMENTATION_HOUR,
             "Invalid hour",
@@ -434,7 +438,9 @@ fn read_admission(config: &Config, diagnostics: &mut Diagnostics) -> (bool, supe
 /// Only a configuration with `client_admission` is refused for a flaw. Earlier releases accepted
 /// the others, so their plans warn.
 fn is_access_valid(config: &Config, spec: &Spec, diagnostics: &mut Diagnostics) -> bool {
-    if let Some(flaw) = spec.access().flaw().filter(|_| !config.client_admission.is_null()) {
+    if let Some(flaw) = spec.access().flaw()
+        && !config.client_admission.is_null()
+    {
         let alias = if spec.is_password_only {
             "password_only_clients = true"
         } else {

@@ -89,7 +89,7 @@ pub fn lineage(desired: &Desired, observed: &Observed) -> Lineage {
         incarnation: incarnation(desired, observed),
         // The plan of a creation may have pinned a backup that it does not descend from yet.
         ancestors: ancestors.filter(|id| !desired.id.is_empty() && *id != desired.id).collect(),
-        source: source.filter(|_| !desired.id.is_empty()).map(|(name, _)| name.cluster_id),
+        source: if desired.id.is_empty() { None } else { source.map(|(name, _)| name.cluster_id) },
     }
 }
 

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use formats::pki::role::{Role, common_name};
+use planning::text::sentence;
 
 use crate::{
     config::shell,
@@ -93,9 +94,9 @@ pub(crate) fn problem(state: &ClusterState<'_>) -> Option<Problem> {
     let problem =
         Problem::new(ProblemKind::AccessDenied, "the provider lacks permission to change members")
             .detail(format!(
-                "{}. Until this is fixed, members cannot be added, removed or replaced, and no \
+                "{} Until this is fixed, members cannot be added, removed or replaced, and no \
              pre-upgrade snapshot can be taken.",
-                why.replacen('a', "A", 1)
+                sentence(&why)
             ));
     Some(
         problem

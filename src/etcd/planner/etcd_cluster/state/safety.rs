@@ -95,12 +95,13 @@ fn check_quorum_without(
         healthy.iter().map(|key| known(key)).partition(Option::is_some);
     // Former members vote until they are removed. They count only when repairing a member that is
     // already down.
-    let former = healthy_former(state).filter(|_| !state.is_healthy(node));
+    let former: Vec<u64> =
+        if state.is_healthy(node) { Vec::new() } else { healthy_former(state).collect() };
     let old = state.serving_old_members();
     let counted: BTreeSet<_> = counted
         .into_iter()
         .chain(old.map(|etcd| Some(etcd.member_id)))
-        .chain(former.map(Some))
+        .chain(former.into_iter().map(Some))
         .filter(|id| *id != own)
         .collect();
     // A single member must be disruptable, or it could never be changed.

@@ -157,7 +157,10 @@ fn discard(state: &ClusterState<'_>, key: &NodeKey) -> Discard {
 /// larger clusters.
 pub(crate) fn waits_for_unstarted_voter(state: &ClusterState<'_>) -> Option<Blocker> {
     let desired = state.desired;
-    let key = state.nodes().next().filter(|_| desired.nodes.len() == 1)?;
+    if desired.nodes.len() != 1 {
+        return None;
+    }
+    let key = state.nodes().next()?;
     let etcd = state.member(key).filter(|etcd| !etcd.linearizable)?;
     let mut unstarted = etcd.members.iter().filter(|member| member.name.is_empty());
     let voter = unstarted.find(|member| !member.is_learner && !is_of_node(desired, member))?;

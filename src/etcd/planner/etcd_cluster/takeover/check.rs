@@ -143,14 +143,15 @@ pub(crate) fn check_change(
         };
         // A member that is merely down is reported as unhealthy.
         let runs_etcd = host.processes.as_ref().is_some_and(|all| !all.is_empty());
-        let refusal = Origin::find(desired, key, host).err().filter(|_| runs_etcd);
+        let refusal = if runs_etcd { Origin::find(desired, key, host).err() } else { None };
         let refusal = refusal.map(|Diagnostic { cause: why, hint, .. }| (why, hint));
         // The helper queries the member with the copies. The apply renews them, and stops no member
         // before it has an answer.
         let awaits_copies = state.member(key).is_none() && !stale_copies(state, key).is_empty();
-        let refusal = refusal.or_else(|| unit_conflict(desired, key, host, &origin));
-        let refusal =
-            refusal.or_else(|| obstacle(desired, host, &origin).filter(|_| !awaits_copies));
+        let mut refusal = refusal.or_else(|| unit_conflict(desired, key, host, &origin));
+        if refusal.is_none() && !awaits_copies {
+            refusal = obstacle(desired, host, &origin);
+        }
         if let Some((why, hint)) = refusal {
             report_refusal(desired, key, &why, &hint, diagnostics);
         }
@@ -176,11 +177,13 @@ fn check_side_effects(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
 
 /// Detects a certificate or key of the previous tool at a path that this provider writes.
 fn path_conflict(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<(String, String)> {
+    if host.owner.is_some() {
+        return None;
+    }
     let own = Role::ALL.map(|role| desired.certificate_stem(key, role.as_str()));
     let kept = Role::ALL.map(|role| trust::stem(&desired.name, key, role));
     let path = own.iter().chain(&kept).find_map(|stem| {
-        let fact =
-            host.certificates.get(&format!("{stem}.crt")).filter(|_| host.owner.is_none())?;
+        let fact = host.certificates.get(&format!("{stem}.crt"))?;
         let ending = if fact.present { "crt" } else { "key" };
         (fact.present || !fact.key_user.is_empty()).then(|| format!("{stem}.{ending}"))
     })?;
@@ -266,7 +269,11 @@ fn unit_conflict(
 pub(crate) fn why_unsuitable(state: &ClusterState<'_>, key: &NodeKey) -> Option<String> {
     let is_known =
         state.is_adopted() && state.is_bootstrapped() && stale_copies(state, key).is_empty();
-    let (host, origin) = state.host(key).zip(state.origin(key)).filter(|_| is_known)?;
+    if !is_known {
+        return None;
+    }
+    let host = state.host(key)?;
+    let origin = state.origin(key)?;
     obstacle(state.desired, host, &origin).map(|(why, _)| why)
 }
 

@@ -147,8 +147,10 @@ pub(crate) fn check_new_credentials(
     diagnostics: &mut Diagnostics,
 ) {
     let named = state.desired.adoption.credentials.as_ref();
-    let Some([certificate, _]) = named.filter(|_| named != before.adoption.credentials.as_ref())
-    else {
+    if named == before.adoption.credentials.as_ref() {
+        return;
+    }
+    let Some([certificate, _]) = named else {
         return;
     };
     if !state.is_adopted() {

@@ -70,7 +70,10 @@ impl Origin {
 /// The reasons why a node's certificates must be copied again, as drift sentences.
 pub(crate) fn stale_copies(state: &ClusterState<'_>, key: &NodeKey) -> Vec<String> {
     let mut found = Vec::new();
-    let Some(host) = state.host(key).filter(|_| uses_copies(state.desired)) else {
+    if !uses_copies(state.desired) {
+        return found;
+    }
+    let Some(host) = state.host(key) else {
         return found;
     };
     let Some(origin) = Origin::of_copies(state, key) else {

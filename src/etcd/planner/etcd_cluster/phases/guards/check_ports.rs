@@ -11,7 +11,9 @@ use crate::etcd_cluster::{
 /// A service that is only enabled does not block a restore. One that listens does: the member could
 /// not start again.
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
-    let conflict = port_conflict::blocker(state)
-        .filter(|_| port_conflict::is_port_taken(state) || !restore::is_pending(state));
-    plan.stop_if(conflict)
+    let Some(conflict) = port_conflict::blocker(state) else { return Flow::Continue };
+    if !port_conflict::is_port_taken(state) && restore::is_pending(state) {
+        return Flow::Continue;
+    }
+    plan.stop_if([conflict])
 }

@@ -82,8 +82,8 @@ fn has_moved(state: &ClusterState<'_>, key: &NodeKey, member: &MemberFact) -> bo
 /// returns. A second observation settles whether it has data.
 pub fn without_data<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
     let is_lost = |key: &&NodeKey| {
-        let needs = state.host(key).map(|_| need(state, key));
-        matches!(needs, Some(Need::ReplaceLearner(_) | Need::Replace(_)))
+        state.host(key).is_some()
+            && matches!(need(state, key), Need::ReplaceLearner(_) | Need::Replace(_))
     };
     state.nodes().filter(is_lost).collect()
 }
@@ -195,8 +195,10 @@ pub(crate) fn first_lost(state: &ClusterState<'_>, findings: &Findings<'_>) -> O
 /// Removes a member whose data is lost, when a former member cannot be removed for lack of quorum.
 /// The dead member then no longer counts towards the quorum size.
 pub(crate) fn remove_lost_member(state: &ClusterState<'_>, nodes: &[&NodeKey]) -> Option<Step> {
-    let is_allowed = denied(state).is_none() && resolution::obstacle(state).is_none();
-    nodes.iter().filter(|_| is_allowed).find_map(|key| {
+    if denied(state).is_some() || resolution::obstacle(state).is_some() {
+        return None;
+    }
+    nodes.iter().find_map(|key| {
         state.host(key)?;
         let Need::Replace(member_id) = need(state, key) else {
             return None;

@@ -12,11 +12,11 @@ use crate::{
 /// Moves leadership to a healthy member before the leader is disrupted. If that is not permitted,
 /// the stopping leader transfers it to any voter by itself (`TryLeadershipTransferOnShutdown`).
 pub(crate) fn move_leader_first(state: &ClusterState<'_>, key: &NodeKey) -> Option<Step> {
-    if denied(state).is_some() {
+    if denied(state).is_some() || !state.leads(key) {
         return None;
     }
     let mut others = state.nodes().filter(|other| *other != key);
-    let to = others.find(|other| state.leads(key) && state.is_healthy(other))?;
+    let to = others.find(|other| state.is_healthy(other))?;
     Some(Step::MoveLeader { node: key.clone(), to: to.clone() })
 }
 

@@ -73,9 +73,12 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
 /// Updates the peer URLs that only a proxy can reach, before any member gives up its proxy.
 pub(crate) fn update_peer_urls(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     let proxied: Vec<&NodeKey> = state.nodes().filter(|key| has_proxy(state, key)).collect();
+    if proxied.is_empty() {
+        return Flow::Continue;
+    }
     let lost =
         state.nodes().filter(|key| has_lost_address(state, key) && outdated(state, key).is_some());
-    for key in lost.filter(|_| !proxied.is_empty()) {
+    for key in lost {
         if state.is_unavailable() {
             plan.push_once(Step::AwaitHealthy {
                 nodes: proxied.iter().copied().cloned().collect(),

@@ -142,7 +142,10 @@ pub(crate) fn live(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let mut live = state.listed_former();
     live.retain(|(former, _)| former.is_live);
     let joiners = joiners(state);
-    let Some((first, _)) = live.first().filter(|_| !joiners.is_empty()) else {
+    if joiners.is_empty() {
+        return;
+    }
+    let Some((first, _)) = live.first() else {
         return;
     };
     if let Some(key) = joiners.iter().find(|key| !state.recovering().contains(key)) {

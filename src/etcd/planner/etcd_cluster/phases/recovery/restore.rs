@@ -29,7 +29,9 @@ pub(crate) fn at_creation(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         .filter(|key| !state.has_data(key) && !state.is_late_for_bootstrap(key))
         .cloned()
         .collect();
-    if let Some(restore) = state.desired.restore.as_ref().filter(|_| !nodes.is_empty()) {
+    if let Some(restore) = &state.desired.restore
+        && !nodes.is_empty()
+    {
         plan.push(Step::RestoreMembers { nodes, from: restore.from.clone(), stops: false });
     }
 }

@@ -43,8 +43,11 @@ pub(crate) fn storage_version(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
 /// check.
 pub fn v2_checks<'a>(state: &ClusterState<'a>) -> Vec<(&'a NodeKey, String)> {
     let desired = state.desired;
-    let leaves = desired.change.final_version.as_ref().unwrap_or(&desired.version).minor
+    let drops_v2_api = desired.change.final_version.as_ref().unwrap_or(&desired.version).minor
         > LAST_MINOR_WITH_V2;
+    if !drops_v2_api {
+        return Vec::new();
+    }
     let check = |key: &'a NodeKey| {
         let runs = state.version(key).filter(|runs| runs.minor == LAST_MINOR_WITH_V2)?;
         // The next patch release may be the first whose check also reads the write-ahead log.
@@ -52,7 +55,7 @@ pub fn v2_checks<'a>(state: &ClusterState<'a>) -> Vec<(&'a NodeKey, String)> {
             if desired.version.minor == LAST_MINOR_WITH_V2 { &desired.version } else { &runs };
         Some((key, names::etcdutl(version)))
     };
-    state.nodes().filter(|key| leaves && state.has_data(key)).filter_map(check).collect()
+    state.nodes().filter(|key| state.has_data(key)).filter_map(check).collect()
 }
 
 /// Takes a snapshot before the first member runs another version, unless a host already has one.

@@ -116,9 +116,9 @@ fn disrupt(state: &ClusterState<'_>, key: &NodeKey, plan: &mut Draft<'_>) -> Res
             Blocker::UnsafeDefragmentation { node, reason }
         }
     })?;
-    let url_update = peer_url_update(state, key)?.filter(|_| needs_restart);
+    let url_update = peer_url_update(state, key)?;
     deferred_certificates(state, key, plan);
-    if let Some(step) = url_update {
+    if needs_restart && let Some(step) = url_update {
         plan.push_once(step);
     }
     deferred_files(state, key, plan);

@@ -126,10 +126,12 @@ fn versions_of<'a>(
 ) -> BTreeSet<Version> {
     let keys: Vec<&NodeKey> = keys.collect();
     let running: BTreeSet<Version> = keys.iter().filter_map(|key| state.version(key)).collect();
-    let former = state.desired.change.former_version.as_ref();
-    let Some(former) = former.filter(|_| running.is_empty() && !replaces_all_data(state)) else {
+    let Some(former) = &state.desired.change.former_version else {
         return running;
     };
+    if !running.is_empty() || replaces_all_data(state) {
+        return running;
+    }
     let from = former.minor;
     let to = state.desired.version.minor;
     let is_on_path = |version: &Version| (from.min(to)..=from.max(to)).contains(&version.minor);

@@ -49,9 +49,11 @@ pub(crate) fn updates(
     observed: &Observed,
     known: &Observed,
 ) -> Vec<PartialUpdate<Desired>> {
+    if !applies(before, desired) {
+        return Vec::new();
+    }
     let (keys, arrived) = order(before, desired, observed, known);
     (arrived.max(1)..keys.len())
-        .filter(|_| applies(before, desired))
         .map(|count| PartialUpdate {
             desired: moved(before, desired, &keys[..count]),
             deferred: keys[count..].to_vec(),

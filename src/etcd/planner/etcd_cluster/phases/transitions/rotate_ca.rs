@@ -138,7 +138,9 @@ fn rotate(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt
     };
     let mut stages: Vec<Stage> = unreachable_nodes(state).map(skip).collect();
     for (index, next) in configurations(state).into_iter().enumerate() {
-        if let Some(overlap) = next.change.overlap.as_ref().filter(|_| index > 0) {
+        if index > 0
+            && let Some(overlap) = &next.change.overlap
+        {
             stages.push(Stage::decide(require_both_roots, desired));
             // A host may have become reachable since the previous stage.
             stages.push(Stage::Perform(Task::InstallRoots(Box::new(overlap.clone()))));

@@ -141,7 +141,10 @@ pub(crate) fn problems(state: &ClusterState<'_>) -> Vec<Problem> {
         let problem = Problem::new(ProblemKind::Unprotected, text).at(ATTRIBUTE);
         found.push(problem.summary(summary).detail(detail).hint(hint));
     }
-    for key in state.nodes().filter(|_| desired.is_password_only) {
+    if !desired.is_password_only {
+        return found;
+    }
+    for key in state.nodes() {
         if let Some(why) = state.response(key).and_then(|etcd| etcd.permission.error()) {
             let text = format!("{} denies the provider access", desired.label(key));
             let path = desired.token_key_path(key);

@@ -37,7 +37,7 @@ pub(crate) fn check(before: &Desired, desired: &Desired, diagnostics: &mut Diagn
     let is_restored = desired.restore_trigger().is_some()
         && desired.restore_trigger() != before.restore_trigger()
         && !forces_new_cluster(before, desired);
-    if let Some(removed) = former.first().filter(|_| is_restored) {
+    if is_restored && let Some(removed) = former.first() {
         diagnostics
             .error(
                 Config::RESTORE,

@@ -251,7 +251,9 @@ fn check_plaintext_port(
             )
             .hint("Remove the attribute, or restore its previous value.");
     }
-    if let Some(port) = was.filter(|_| now != was) {
+    if now != was
+        && let Some(port) = was
+    {
         diagnostics
             .warning(
                 Config::PLAINTEXT_CLIENT_PORT,

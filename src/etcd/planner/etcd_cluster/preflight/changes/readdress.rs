@@ -6,6 +6,7 @@
 //! serves and is probed at its old address.
 
 use model::Diagnostics;
+use planning::text::sentence;
 
 use crate::{
     config::node::{NODES, NodeConfig},
@@ -141,7 +142,7 @@ fn connectivity_problem(state: &ClusterState<'_>) -> Option<(String, String)> {
     let all: Vec<&NodeKey> = state.nodes().collect();
     let sentences = cut_off(state, &all);
     (!sentences.is_empty()).then(|| {
-        let hint = firewall_hint(state).replacen('o', "O", 1);
+        let hint = sentence(&firewall_hint(state));
         (format!("{}.", sentences.join("; ")), hint)
     })
 }

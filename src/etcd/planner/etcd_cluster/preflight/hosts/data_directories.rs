@@ -106,7 +106,10 @@ pub(crate) fn warn_of_package(state: &ClusterState<'_>, diagnostics: &mut Diagno
     let nodes =
         desired.nodes.iter().filter(|(key, _)| state.host(key).is_some_and(debian_package::is_on));
     let hosts: Vec<&str> = nodes.map(|(_, node)| node.host.as_str()).collect();
-    let Some(attribute) = attribute_in_home(desired).filter(|_| !hosts.is_empty()) else { return };
+    if hosts.is_empty() {
+        return;
+    }
+    let Some(attribute) = attribute_in_home(desired) else { return };
     diagnostics
         .warning(
             attribute,

@@ -44,7 +44,8 @@ pub(crate) fn check_change(view: &View, _: &ClusterState<'_>, diagnostics: &mut 
         None
     };
     let Some(chosen) = chosen else { return };
-    if let Some(admission) = uncompared_backups(&known, copies).filter(|_| chosen.node().is_some())
+    if chosen.node().is_some()
+        && let Some(admission) = uncompared_backups(&known, copies)
     {
         let summary = format!("Cluster {}: a backup may be newer", view.desired.name);
         diagnostics.warning(

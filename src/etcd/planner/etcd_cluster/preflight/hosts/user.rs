@@ -27,7 +27,9 @@ pub(crate) fn check_user(state: &ClusterState<'_>, diagnostics: &mut Diagnostics
             return;
         }
         let other = account.owners.iter().find(|owner| **owner != own);
-        if let Some(other) = other.filter(|_| user != names::GROUP) {
+        if user != names::GROUP
+            && let Some(other) = other
+        {
             diagnostics
                 .error(
                     Config::USER,

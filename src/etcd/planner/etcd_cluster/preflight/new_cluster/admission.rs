@@ -260,7 +260,9 @@ fn check_exists(state: &ClusterState<'_>, id: Option<&str>, diagnostics: &mut Di
     };
     let owner = |key: &NodeKey| state.host(key).and_then(|host| host.owner.as_ref());
     for key in state.nodes() {
-        if let Some(owner) = owner(key).filter(|_| is_leftover_member(state, key)) {
+        if let Some(owner) = owner(key)
+            && is_leftover_member(state, key)
+        {
             let host = &desired.nodes[key].host;
             diagnostics
                 .error(

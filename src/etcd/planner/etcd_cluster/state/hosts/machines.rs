@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use model::Diagnostics;
+use planning::text::sentence;
 
 use crate::{
     config::node::{Node, NodeConfig},
@@ -53,9 +54,9 @@ pub(crate) fn check_machines(
             NodeConfig::path(key.as_str(), NodeConfig::HOST),
             format!("Host {} is not the machine of node \"{key}\"", desired.nodes[key].host),
             format!(
-                "{}. A member is bound to its machine: set each node's `host` back to its \
+                "{} A member is bound to its machine: set each node's `host` back to its \
                  previous value. Nothing was changed.",
-                why.to_string().replacen("it", "It", 1)
+                sentence(&why.to_string())
             ),
         );
     }

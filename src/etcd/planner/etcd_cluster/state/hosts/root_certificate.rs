@@ -123,7 +123,10 @@ pub(crate) fn reissued(before: &Desired, configured: &Desired) -> Option<Diagnos
 pub(crate) fn peer_roots(state: &ClusterState<'_>, key: &NodeKey) -> Option<String> {
     let file = state.desired.configuration_path(key);
     let file = state.host(key)?.files.get(&file)?;
-    state.roots(key).filter(|_| !file.is_edited()).map(str::to_owned)
+    if file.is_edited() {
+        return None;
+    }
+    state.roots(key).map(str::to_owned)
 }
 
 /// Whether a member trusts only another CA, because a completed rotation has skipped it.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use model::Diagnostics;
+use planning::text::sentence;
 
 use crate::{
     config::{address::host_port, node::Node},
@@ -161,7 +162,7 @@ pub(crate) fn warn(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
                 "Members will not reach each other",
                 format!("{}. No member will be started until this is fixed.", sentences.join("; ")),
             )
-            .hint(firewall_hint(state).replacen('o', "O", 1));
+            .hint(sentence(&firewall_hint(state)));
     }
 }
 

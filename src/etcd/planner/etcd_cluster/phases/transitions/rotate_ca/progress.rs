@@ -25,7 +25,10 @@ use crate::{
 pub(crate) fn configurations(state: &ClusterState<'_>) -> Vec<Desired> {
     let desired = state.desired;
     let configured = desired.with(|next| next.change.former_issuer = None);
-    let Some(overlap) = overlap(desired).filter(|_| !desired.trusted_roots.is_set()) else {
+    if desired.trusted_roots.is_set() {
+        return vec![configured];
+    }
+    let Some(overlap) = overlap(desired) else {
         return vec![configured];
     };
     let unresponsive: BTreeSet<NodeKey> = unreachable_nodes(state).cloned().collect();
