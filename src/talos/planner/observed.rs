@@ -212,8 +212,8 @@ impl Observed {
             let reference = format!("{}@{}", place.repository, recorded.digest);
             self.existing_manifests.contains(&reference)
         };
-        let is_it = actual.digest == recorded.digest || !is_kept();
-        (recorded.content == desired.content() && is_it).then(|| actual.bytes()).flatten()
+        let is_current = actual.digest == recorded.digest || !is_kept();
+        if recorded.content == desired.content() && is_current { actual.bytes() } else { None }
     }
 
     /// The OCI artifact with the desired content, if the registry has it.

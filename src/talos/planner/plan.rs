@@ -85,7 +85,9 @@ pub fn status(desired: &Desired, observed: &Observed) -> String {
     first(|finding| finding.drift.clone())
         .or_else(|| first(|finding| Some(finding.waits.as_ref()?.reason.clone())))
         .or_else(|| first(|finding| Some(finding.refusal.as_ref()?.detail().clone())))
-        .or_else(|| first(|finding| finding.outage.clone().filter(|_| finding.affects_status)))
+        .or_else(|| {
+            first(|finding| if finding.affects_status { finding.outage.clone() } else { None })
+        })
         .or_else(|| first(|finding| Some(format!("not done yet: {}", finding.steps.first()?))))
         .unwrap_or_else(|| "ready".to_owned())
 }

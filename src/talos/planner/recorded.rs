@@ -224,7 +224,7 @@ impl Recorded {
                     desired.content()
                 };
                 // For an adopted artifact, the checksum comes from the registry.
-                if let (false, Some(bytes)) = (is_installer, &done.bytes) {
+                if !is_installer && let Some(bytes) = &done.bytes {
                     self.record_bytes(desired, bytes.clone());
                 }
                 let done = StepOutcome {

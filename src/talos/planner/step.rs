@@ -112,7 +112,7 @@ pub struct FilePlace {
 impl FilePlace {
     /// The location that a run records in its journal before it writes the file.
     pub fn key(&self) -> VolumeKey {
-        let node = self.nodes.first().filter(|_| !self.is_shared);
+        let node = if self.is_shared { None } else { self.nodes.first() };
         VolumeKey {
             storage: self.storage.clone(),
             node: node.cloned().unwrap_or_default(),

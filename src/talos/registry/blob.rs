@@ -462,7 +462,7 @@ impl Upload<'_> {
 pub(crate) fn uploaded_bytes(range: &str) -> Option<u64> {
     let range = range.strip_prefix("bytes=").unwrap_or(range);
     let last: u64 = range.strip_prefix("0-")?.trim().parse().ok()?;
-    last.checked_add(1).filter(|_| last > 0)
+    if last > 0 { last.checked_add(1) } else { None }
 }
 
 #[cfg(test)]

@@ -99,8 +99,9 @@ fn prune(images: &Path) {
     };
     for entry in fs::read_dir(images).into_iter().flatten().flatten() {
         let path = entry.path().join("lock");
-        let lock = File::open(&path).ok().filter(|_| is_old(&path));
-        if lock.is_some_and(|lock| lock.try_lock().is_ok()) {
+        let is_abandoned =
+            File::open(&path).is_ok_and(|lock| is_old(&path) && lock.try_lock().is_ok());
+        if is_abandoned {
             // Files are written only under the lock, so the entry is not in use.
             let _ = fs::remove_dir_all(entry.path());
         }

@@ -151,7 +151,8 @@ impl Claims {
 /// The locations of the desired files. A storage counts as shared only if it was observed to be.
 pub(super) fn locations(desired: &Desired, actual: &Observed) -> BTreeSet<Place> {
     let mut places = BTreeSet::new();
-    for target in desired.targets.iter().filter(|_| desired.has_image()) {
+    let targets = if desired.has_image() { desired.targets.as_slice() } else { &[] };
+    for target in targets {
         for node in &target.nodes {
             let actual = actual.storage(&target.storage, node);
             let is_shared = actual.is_some_and(|fact| fact.known().is_some_and(|it| it.is_shared));

@@ -148,11 +148,11 @@ impl Output {
         let hashing = || Hashing::new(io::sink());
         match to {
             Keep::File(path) => {
-                let path = (path, path.display().to_string());
-                let file = File::create(path.0).await;
+                let file = File::create(path).await;
+                let path = path.display().to_string();
                 Ok(Self::File {
-                    file: file.map_err(|source| Error::Write { path: path.1.clone(), source })?,
-                    path: path.1,
+                    file: file.map_err(|source| Error::Write { path: path.clone(), source })?,
+                    path,
                     digest: Sha256::new(),
                     size_bytes: 0,
                 })
@@ -213,8 +213,9 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// The read timeout of an image download. The factory first builds the image, for up to 20 minutes
 /// (v1.0.3, `internal/asset/builder.go`).
 const BUILD_TIMEOUT: Duration = Duration::from_mins(21);
-/// The number of attempts and the first backoff, which doubles after each attempt.
-const RETRIES: (u32, Duration) = (4, Duration::from_millis(250));
+const MAX_ATTEMPTS: u32 = 4;
+/// The backoff doubles after each attempt.
+const INITIAL_BACKOFF: Duration = Duration::from_millis(250);
 /// How much of an error response is quoted.
 const MAX_ERROR_BYTES: usize = 500;
 /// The size limit of a JSON response. A factory's lists have some tens of kilobytes.
@@ -289,11 +290,11 @@ impl Factory {
         to: Keep<'_>,
         progress: &Progress,
     ) -> Result<Fetched, Error> {
-        let (max_attempts, mut pause) = RETRIES;
+        let mut pause = INITIAL_BACKOFF;
         let mut attempt = 1;
         loop {
             match self.fetch_once(path, to, progress).await {
-                Err(error) if error.is_transient() && attempt < max_attempts => {
+                Err(error) if error.is_transient() && attempt < MAX_ATTEMPTS => {
                     tracing::warn!(
                         attempt = attempt, error = %error, "retrying the image download"
                     );
@@ -342,11 +343,11 @@ impl Factory {
         path: &str,
         body: Option<&str>,
     ) -> Result<(String, Response), Error> {
-        let (max_attempts, mut pause) = RETRIES;
+        let mut pause = INITIAL_BACKOFF;
         let mut attempt = 1;
         loop {
             match self.send(method.clone(), path, body, Some(REQUEST_TIMEOUT)).await {
-                Err(error) if error.is_transient() && attempt < max_attempts => {
+                Err(error) if error.is_transient() && attempt < MAX_ATTEMPTS => {
                     tracing::debug!(
                         attempt = attempt, error = %error, "retrying the factory request"
                     );

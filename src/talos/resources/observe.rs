@@ -70,7 +70,10 @@ async fn settle(
     fact: &mut Fact<ObservedStorage>,
 ) {
     let volume = desired.volume();
-    let (Fact::Known(actual), Some(Ok(client))) = (&mut *fact, services.proxmox()) else {
+    let Some(Ok(client)) = services.proxmox() else {
+        return;
+    };
+    let Fact::Known(actual) = &mut *fact else {
         return;
     };
     if actual.files.get(&volume).is_none_or(|size| *size >= size_bytes) {
@@ -382,7 +385,7 @@ async fn tag(
     if let registry::Body::Image(body) = &manifest.body {
         actual.content = content_of(&body.annotations);
         let is_artifact = body.annotations.contains_key(CONTENT) && body.layers.len() == 1;
-        if let (true, Some(file)) = (is_artifact, body.layers.first()) {
+        if is_artifact && let Some(file) = body.layers.first() {
             actual.sha256 = Some(file.digest.hex());
             actual.size_bytes = Some(file.size);
         }

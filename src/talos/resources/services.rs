@@ -142,7 +142,8 @@ fn read_proxmox(
         .clone_into(&mut settings.user_agent);
     settings.node_endpoints = block.node_endpoints.to_map();
     // Report the errors that need no network access before anything is planned.
-    if let (false, Err(error)) = (configured.is_null(), proxmox::Client::new(settings.clone()))
+    if let Err(error) = proxmox::Client::new(settings.clone())
+        && !configured.is_null()
         && let proxmox::ErrorKind::Settings { setting, message } = error.kind()
     {
         let name = match setting {

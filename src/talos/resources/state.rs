@@ -112,7 +112,7 @@ fn matches_plan(planned: &Value, applied: &Value) -> bool {
 
 fn set_outputs(state: &mut impl ResourceType, desired: &Desired, observed: &Observed) {
     let common = state.common_mut();
-    let bytes = observed.bytes(desired).filter(|_| desired.has_image());
+    let bytes = if desired.has_image() { observed.bytes(desired) } else { None };
     common.sha256 = bytes.as_ref().map(|bytes| bytes.sha256.clone()).into();
     common.size_bytes = bytes.and_then(|bytes| i64::try_from(bytes.size_bytes).ok()).into();
     common.talos_image_file_ids = desired.file_ids().into_iter().collect();

@@ -56,7 +56,7 @@ pub(super) fn files(
         for node in &target.nodes {
             // A node that has seen the file before is only temporarily unreachable.
             let was_served = known.is_some_and(|file| file.seen_from.contains(node));
-            if let (Some(Fact::Unknown(reason)), false) = (facts(node), was_served) {
+            if !was_served && let Some(Fact::Unknown(reason)) = facts(node) {
                 unreachable.add(true, reason, node);
             }
         }
@@ -235,7 +235,7 @@ fn file(
     let same = recorded.filter(|file| file.content == desired.content());
     let size = actual.files.get(&place.volume).copied();
     let write = |replaces| {
-        check_writable(desired, observed, (index, target), place, actual)
+        check_writable(desired, observed, index, target, place, actual)
             .unwrap_or_else(|| Finding::step(transfer(target, place.clone(), replaces)))
     };
     // An adopted file is replaced only with `overwrite`.
@@ -321,7 +321,8 @@ const DISKS_ONLY: [&str; 7] = ["iscsi", "iscsidirect", "lvm", "lvmthin", "rbd", 
 fn check_writable(
     desired: &Desired,
     observed: &Observed,
-    (index, target): (usize, &StorageTarget),
+    index: usize,
+    target: &StorageTarget,
     place: &FilePlace,
     actual: &ObservedStorage,
 ) -> Option<Finding> {

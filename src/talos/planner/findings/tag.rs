@@ -29,14 +29,14 @@ pub(super) fn artifact(desired: &Desired, observed: &Observed) -> Option<Finding
         )
     };
     let bytes = observed.bytes(desired);
-    tag(
-        observed,
-        (Config::ARTIFACT_REPOSITORY.into(), place),
-        (&content, bytes.as_ref()),
-        false,
-        publish,
-        refuse,
-    )
+    let expected = ExpectedTag {
+        attribute: Config::ARTIFACT_REPOSITORY.into(),
+        place,
+        content: &content,
+        bytes: bytes.as_ref(),
+        overwrites: false,
+    };
+    compare_tag(observed, expected, publish, refuse)
 }
 
 pub(super) fn installer(desired: &Desired, observed: &Observed) -> Option<Finding> {
@@ -70,9 +70,14 @@ pub(super) fn installer(desired: &Desired, observed: &Observed) -> Option<Findin
             _ => write(*overwrite_tag),
         });
     }
-    let expected = (&*content, None);
-    let named = (Config::INSTALLER.member(InstallerConfig::REPOSITORY), place);
-    tag(observed, named, expected, *overwrite_tag, write, refuse)
+    let expected = ExpectedTag {
+        attribute: Config::INSTALLER.member(InstallerConfig::REPOSITORY),
+        place,
+        content: &content,
+        bytes: None,
+        overwrites: *overwrite_tag,
+    };
+    compare_tag(observed, expected, write, refuse)
 }
 
 /// Resolves the digest of the factory's installer if nodes use that installer directly.
@@ -121,15 +126,24 @@ fn other_build(place: &Tagged, actual: &ObservedTag, bytes: Option<&Bytes>) -> F
     )
 }
 
-/// Compares a tag with the record, and decides whether to write, adopt, restore or reject it.
-fn tag(
-    observed: &Observed,
-    (named_at, place): (Path, &Tagged),
-    (content, bytes): (&str, Option<&Bytes>),
+/// A configured tag and the content that it should point to.
+struct ExpectedTag<'a> {
+    /// The attribute at which an unreachable registry is reported.
+    attribute: Path,
+    place: &'a Tagged,
+    content: &'a str,
+    bytes: Option<&'a Bytes>,
     overwrites: bool,
+}
+
+/// Compares a tag with the record, and decides whether to write, adopt, restore or reject it.
+fn compare_tag(
+    observed: &Observed,
+    expected: ExpectedTag<'_>,
     write: impl Fn(bool) -> Finding,
     refuse: impl Fn(&str) -> Finding,
 ) -> Option<Finding> {
+    let ExpectedTag { attribute, place, content, bytes, overwrites } = expected;
     let recorded = observed.recorded.tag(place);
     let same = recorded.filter(|tag| tag.content == content);
     let actual = match observed.tags.get(&place.to_string()) {
@@ -139,7 +153,7 @@ fn tag(
             return Some(if same.is_some() {
                 Finding::outage(sentence)
             } else {
-                Finding::waits(named_at, sentence)
+                Finding::waits(attribute, sentence)
             });
         }
         // The tag was not observed, so trust the record.

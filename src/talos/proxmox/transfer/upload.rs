@@ -270,19 +270,21 @@ impl Transfer<'_> {
         let stall = self.client.settings().stall_timeout;
         let total = self.source.size_bytes();
         let mut sending = std::pin::pin!(sending);
-        let mut last = (0, Instant::now());
+        let mut last_sent = 0;
+        let mut last_progress_at = Instant::now();
         loop {
             let result = timeout(TICK, &mut sending).await;
             let sent = meter.sent_bytes();
-            if sent != last.0 {
-                last = (sent, Instant::now());
+            if sent != last_sent {
+                last_sent = sent;
+                last_progress_at = Instant::now();
                 self.report_progress(sent);
             }
             match result {
                 Ok(result) => return result,
                 // After the last byte, the server needs time to verify and copy the file, which is
                 // not a stall.
-                Err(_) if sent < total && last.1.elapsed() >= stall => {
+                Err(_) if sent < total && last_progress_at.elapsed() >= stall => {
                     return Err(ErrorKind::Unreachable {
                         message: format!("the server accepted no data for {} s", stall.as_secs()),
                         connected: true,

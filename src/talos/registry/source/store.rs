@@ -91,10 +91,12 @@ impl Store {
         match &self.parts {
             Parts::Directory => {
                 // The name is untrusted and must not escape the directory.
-                let is_below = !name.split('/').any(|part| part == "..") && !name.starts_with('/');
+                if name.split('/').any(|part| part == "..") || name.starts_with('/') {
+                    return Err(missing());
+                }
                 let path = self.path.join(name);
                 let metadata = path.metadata().ok().filter(std::fs::Metadata::is_file);
-                let size = metadata.filter(|_| is_below).ok_or_else(missing)?.len();
+                let size = metadata.ok_or_else(missing)?.len();
                 Ok(Location { path, offset: 0, size })
             }
             Parts::Archive(entries) => {

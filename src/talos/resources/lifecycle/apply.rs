@@ -68,7 +68,7 @@ async fn try_create<K: ResourceType>(
     let context = ready(setup)?;
     let id = session::new_id();
     let (observed, mut diagnostics, desired, failed) =
-        run(&context, change, (&id, Observed::default()), Operation::Create).await?;
+        run(&context, change, &id, Observed::default(), Operation::Create).await?;
     let mut values = change.planned.clone();
     values.common_mut().id = id.into();
     if let Some(mut diagnostic) = failed {
@@ -104,7 +104,8 @@ type RunResult = (Observed, Diagnostics, Desired, Option<Diagnostic>);
 async fn run<K: ResourceType>(
     context: &Arc<Context>,
     change: &Change<K>,
-    (id, before): (&str, Observed),
+    id: &str,
+    before: Observed,
     operation: Operation,
 ) -> Result<RunResult, Diagnostics> {
     let server_id = factory_assigned_id(context, &change.planned, &change.prior).await?;
@@ -128,7 +129,7 @@ async fn run<K: ResourceType>(
         return Err(conflict);
     }
     let approved = approved(change, &desired, &before);
-    let work = ArtifactWork::new(context, (id, &desired), builder, before, limits.timeout)
+    let work = ArtifactWork::new(context, id, &desired, builder, before, limits.timeout)
         .approved(approved);
     let result = executor::run(&work, limits).await;
     let (observed, warnings) = work.end(result.is_ok()).await;
@@ -161,7 +162,7 @@ pub(crate) async fn update<K: ResourceType>(setup: &Setup, change: Change<K>) ->
         let context = ready(setup)?;
         let before = stored(&change.private)?;
         let id = change.prior.common().id.or_default();
-        run(&context, &change, (&id, before), Operation::Update).await
+        run(&context, &change, &id, before, Operation::Update).await
     };
     let (mut observed, mut diagnostics, desired, failed) = match ended.await {
         Ok(ended) => ended,

@@ -166,8 +166,8 @@ async fn try_delete<K: ResourceType>(
     let steps = planner_artifact::plan_removal(&actual);
     let what = display_name(&desired);
     let limits = context.limits(state.common().timeouts.limit(Operation::Delete));
-    let subject = (id.as_str(), &desired);
-    let work = ArtifactWork::new(&context, subject, None, actual, limits.timeout).removing(steps);
+    let work =
+        ArtifactWork::new(&context, &id, &desired, None, actual, limits.timeout).removing(steps);
     let result = executor::run(&work, limits).await;
     let (observed, warnings) = work.end(result.is_ok()).await;
     diagnostics.extend(warnings);

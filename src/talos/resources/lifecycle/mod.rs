@@ -62,8 +62,11 @@ fn server_id<K: ResourceType>(
     let (url, now) = local(values)?;
     // A different factory may assign a different ID.
     let served = artifact.image.member(|image| &image.url).cloned().or_else(|| {
-        let own = artifact.installer.is_null();
-        let image = artifact.common.installer_image.known().filter(|_| own)?;
+        // With an `installer` block, `installer_image` names the user's registry, not the factory.
+        if !artifact.installer.is_null() {
+            return None;
+        }
+        let image = artifact.common.installer_image.known()?;
         Some(format!("https://{image}"))
     });
     let is_same_factory = served

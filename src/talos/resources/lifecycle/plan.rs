@@ -46,9 +46,9 @@ pub(crate) async fn plan<K: ResourceType>(setup: &Setup, change: Change<K>) -> P
     if is_creation {
         plan_creation(setup, &mut planned, desired, is_id_unknown, &mut diagnostics).await;
     } else {
-        let before = (&change.prior, &change.private[..]);
-        let desired = desired.filter(|_| !is_id_unknown);
-        plan_update(setup, before, &mut planned, desired, &mut diagnostics).await;
+        let desired = if is_id_unknown { None } else { desired };
+        plan_update(setup, &change.prior, &change.private, &mut planned, desired, &mut diagnostics)
+            .await;
     }
     Plan { planned, private: change.private, identity: Value::Null, diagnostics }
 }
@@ -87,7 +87,8 @@ async fn plan_creation<K: ResourceType>(
 
 async fn plan_update<K: ResourceType>(
     setup: &Setup,
-    (prior, private): (&K, &[u8]),
+    prior: &K,
+    private: &[u8],
     planned: &mut K,
     desired: Option<&Desired>,
     diagnostics: &mut Diagnostics,
@@ -144,8 +145,9 @@ async fn plan_update<K: ResourceType>(
     if is_other_content {
         diagnostics.extend(overlay_errors(desired));
     }
-    if let (Setup::Ready(context), Some(config), true) =
-        (setup, planned.artifact(), is_other_content)
+    if is_other_content
+        && let Setup::Ready(context) = setup
+        && let Some(config) = planned.artifact()
     {
         diagnostics.extend(check_factory(&context.services, config, desired).await);
     }
@@ -168,9 +170,10 @@ async fn build_host(
     desired: &Desired,
     steps: &[Step],
 ) -> Diagnostics {
-    let builds = |step: &Step| matches!(step, Step::Build { .. });
-    let host = planned.artifact().and_then(|config| config.builder.known());
-    let Some(host) = host.filter(|_| steps.iter().any(builds)) else {
+    if !steps.iter().any(|step| matches!(step, Step::Build { .. })) {
+        return Diagnostics::new();
+    }
+    let Some(host) = planned.artifact().and_then(|config| config.builder.known()) else {
         return Diagnostics::new();
     };
     let builder = match Builder::new(context, host) {

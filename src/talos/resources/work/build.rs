@@ -22,7 +22,7 @@ impl ArtifactWork<'_> {
             place: Some(Config::BUILDER),
         })?;
         let is_installer = output == ImagerOutput::Installer;
-        let content = self.desired.installer_content().filter(|_| is_installer);
+        let content = if is_installer { self.desired.installer_content() } else { None };
         let slot = match &content {
             Some(content) => self.lock(content).await?,
             None => self.slot().await?,

@@ -55,7 +55,7 @@ impl ArtifactWork<'_> {
             (Source::Copy(handle), Origin::Handle) => &origin_of(handle).await?,
             _ => origin,
         };
-        if let (Origin::Factory(url), false) = (origin, keeps_bytes) {
+        if !keeps_bytes && let Origin::Factory(url) = origin {
             let fetched = self.hash_url(url).await?;
             return Ok(StepOutcome {
                 is_changed: true,

@@ -81,7 +81,7 @@ impl ArtifactWork<'_> {
         // A shared storage has the file as soon as one transfer succeeded.
         let is_stored = place.is_shared && outcomes.iter().any(|outcome| outcome.result.is_ok());
         for outcome in outcomes {
-            if let (Err(error), false) = (outcome.result, is_stored) {
+            if !is_stored && let Err(error) = outcome.result {
                 return Err(error.into());
             }
         }

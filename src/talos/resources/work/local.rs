@@ -24,7 +24,8 @@ impl ArtifactWork<'_> {
         }
         // A new spelling of the path, such as an absolute for a relative one: the file and its
         // ownership stay.
-        if let (None, Some(configured)) = (&self.removal, &self.desired.local_file)
+        if self.removal.is_none()
+            && let Some(configured) = &self.desired.local_file
             && local_file::is_same_file(path, configured)
         {
             let mut last = self.last();

@@ -64,7 +64,8 @@ pub(super) struct ArtifactWork<'a> {
 impl<'a> ArtifactWork<'a> {
     pub(super) fn new(
         context: &'a Arc<Context>,
-        (id, desired): (&str, &'a Desired),
+        id: &str,
+        desired: &'a Desired,
         builder: Option<Builder>,
         before: Observed,
         limit: Duration,
@@ -286,12 +287,11 @@ impl Work for ArtifactWork<'_> {
                 Step::ResolveInstallerDigest { from } => {
                     self.resolve_installer_digest(from).await?
                 }
-                Step::AdoptTag { place, .. } => StepOutcome {
-                    bytes: (self.desired.artifact.as_ref() == Some(place))
-                        .then(|| self.last().bytes(self.desired))
-                        .flatten(),
-                    ..StepOutcome::default()
-                },
+                Step::AdoptTag { place, .. } => {
+                    let is_artifact = self.desired.artifact.as_ref() == Some(place);
+                    let bytes = if is_artifact { self.last().bytes(self.desired) } else { None };
+                    StepOutcome { bytes, ..StepOutcome::default() }
+                }
                 Step::WriteLocal { path } => self.write_local(path).await?,
                 Step::AdoptLocal { .. } => {
                     StepOutcome { bytes: Some(self.bytes()?), ..StepOutcome::default() }
