@@ -42,7 +42,7 @@ pub fn size(bytes: u64) -> String {
     let mut unit = 0;
     while whole >= 1024 && unit + 1 < UNITS.len() {
         rest = whole % 1024;
-        whole = whole / 1024;
+        whole /= 1024;
         unit += 1;
     }
     match rest * 10 / 1024 {

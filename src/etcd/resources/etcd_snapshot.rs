@@ -119,7 +119,9 @@ impl EtcdSnapshot {
         };
         let generated = passphrase::generate_key(encryption, storage).await;
         generated.map_err(|error| HostError::from(error).diagnostic("Cannot take the snapshot"))?;
-        if let (Some(source), Place::Other(to)) = (change.config.talos.known(), &to) {
+        if let Some(source) = change.config.talos.known()
+            && let Place::Other(to) = &to
+        {
             let (taken, warnings) = talos::take(source, to, storage).await?;
             state.facts = facts(&taken);
             return Ok(Outcome::new(state, Vec::new(), warnings));

@@ -100,9 +100,8 @@ pub fn record<M: Model>(model: &M) -> String {
         .map(|attribute| {
             let mut value = to_json(values.get(attribute.name));
             // The SSH settings in a cluster's handle never reach the hosts.
-            if let Some(handle) = value
-                .as_object_mut()
-                .filter(|_| attribute.name == ClusterHandle::ATTRIBUTE.as_str())
+            if attribute.name == ClusterHandle::ATTRIBUTE.as_str()
+                && let Some(handle) = value.as_object_mut()
             {
                 handle.remove(ClusterHandle::SSH.as_str());
             }

@@ -79,7 +79,10 @@ impl UnmanagedMember {
     pub fn client_url(&self) -> Option<&str> {
         let is_service =
             !self.unit.is_empty() && !matches!(self.tool, Tool::Kubeadm | Tool::Container);
-        self.url("advertise-client-urls").filter(|_| is_service && !self.is_stopped)
+        if !is_service || self.is_stopped {
+            return None;
+        }
+        self.url("advertise-client-urls")
     }
 
     /// The roots and client certificates with which to query the member.
@@ -135,7 +138,9 @@ impl UnmanagedMember {
 
     /// Lines that explain how to migrate the member to this provider, or why that is not possible.
     pub fn migration_advice(&self) -> Vec<String> {
-        if let Some(why) = self.unreadable.as_ref().filter(|_| self.tool != Tool::Container) {
+        if let Some(why) = &self.unreadable
+            && self.tool != Tool::Container
+        {
             return vec![format!("It cannot be queried, because {why}.")];
         }
         let obstacle = match self.tool {

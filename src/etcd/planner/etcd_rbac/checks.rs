@@ -81,7 +81,9 @@ pub fn check_cluster_version(
 ) {
     let oldest =
         Minor::of_cluster(cluster_version).filter(|oldest| !oldest.applies_auth_requests());
-    if let Some(oldest) = oldest.filter(|_| !steps.is_empty()) {
+    if let Some(oldest) = oldest
+        && !steps.is_empty()
+    {
         diagnostics
             .error(
                 Config::CLUSTER,

@@ -120,7 +120,10 @@ pub(crate) fn unrenewable(
     now_ms: i64,
 ) -> Option<String> {
     let since_ms = certificate.renewal_fails_since_ms;
-    let why = certificate.renewal.error().filter(|_| now_ms - since_ms > FAILURE_GRACE_MS)?;
+    let why = certificate.renewal.error()?;
+    if now_ms - since_ms <= FAILURE_GRACE_MS {
+        return None;
+    }
     Some(format!("{what} could not be renewed since {}: {why}", rfc3339(since_ms)))
 }
 

@@ -52,9 +52,10 @@ impl Archives {
     /// The expected checksum of a release's archive, if it is known.
     pub fn expected(&self, release: &Release) -> Option<ExpectedChecksum> {
         self.known(release).or_else(|| {
-            let architecture = release.architecture.to_string();
-            let sha256 = self.cluster.get(&architecture);
-            let sha256 = sha256.filter(|_| release.project == Project::Etcd)?;
+            if release.project != Project::Etcd {
+                return None;
+            }
+            let sha256 = self.cluster.get(&release.architecture.to_string())?;
             Some(ExpectedChecksum { sha256: sha256.to_ascii_lowercase(), origin: "release_sha256" })
         })
     }

@@ -24,7 +24,8 @@ pub(crate) fn check(storage: &Storage) -> Diagnostics {
         && (storage.s3.is_null() || is_elsewhere)
     {
         let mut invalid = Diagnostics::new();
-        let bucket = storage.bucket(&mut invalid).filter(|_| !invalid.has_errors());
+        let bucket = storage.bucket(&mut invalid);
+        let bucket = if invalid.has_errors() { None } else { bucket };
         let region = Kms::of(key_id, None, bucket.as_ref()).region;
         let detail = format!(
             "No bucket in AWS determines the region of {key_id}, so the key is looked up in \

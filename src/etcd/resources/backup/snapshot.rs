@@ -44,7 +44,10 @@ pub(crate) fn destination(
 ) -> Result<Destination, Diagnostics> {
     let mut diagnostics = bucket::check(storage);
     let found = storage.destination(local.directory.cloned(), &mut diagnostics);
-    found.filter(|_| !diagnostics.has_errors()).ok_or(diagnostics)
+    if diagnostics.has_errors() {
+        return Err(diagnostics);
+    }
+    found.ok_or(diagnostics)
 }
 
 pub(crate) struct Taken {

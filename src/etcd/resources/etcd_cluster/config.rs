@@ -36,13 +36,14 @@ pub(super) fn read(
     // Everything else can be validated before the issuer is known.
     let known = issuer.as_ref().map(|handle| handle.issuer.clone());
     let signer = known.unwrap_or_else(issuer_handle::anonymous);
-    let desired = Desired::read(config, signer, roots, archives, &mut found)
-        .filter(|_| is_complete)
-        .map(|mut desired| {
+    let desired = match Desired::read(config, signer, roots, archives, &mut found) {
+        Some(mut desired) if is_complete => {
             desired.id = config.common.id.or_default();
             desired.record = record(config);
-            desired
-        });
+            Some(desired)
+        }
+        _ => None,
+    };
     if has_bad_nodes {
         found.leave_out(&[Common::NODES]);
     }

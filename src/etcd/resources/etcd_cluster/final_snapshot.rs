@@ -25,9 +25,10 @@ const NAME: AttributeName = Config::FINAL_SNAPSHOT;
 
 /// Validates the block, if it is fully known.
 pub(super) fn check(block: &Attr<FinalSnapshot>) -> Diagnostics {
-    let (mut diagnostics, Some(known)) = (Diagnostics::default(), block.known()) else {
+    let Some(known) = block.known() else {
         return Diagnostics::new();
     };
+    let mut diagnostics = Diagnostics::default();
     let storage = known.storage();
     if block.is_wholly_known()
         && let Err(mut found) = snapshot::destination(&storage, &known.local)

@@ -142,8 +142,8 @@ pub(super) async fn query(
             next_incarnation(&view.desired, &view.observed, found.listed_incarnation);
     }
     let scope = found.manifest.as_ref().and_then(|manifest| scope_of(&view.desired, manifest));
-    if let Some(restore) =
-        view.desired.restore.as_mut().filter(|_| is_new || !view.answers.is_backup_moving)
+    if let Some(restore) = &mut view.desired.restore
+        && (is_new || !view.answers.is_backup_moving)
     {
         restore.scope = scope;
         restore.from.clone_from(&found.name);
@@ -255,7 +255,8 @@ fn describe_access(view: &View, found: &Backup, access: RestoredAccess) -> Strin
         .error
         .as_ref()
         .map(|why| format!("The record {why}, so changes of access may be missing. "));
-    let newer = found.saved.newer_id.as_ref().filter(|_| !access.is_in_place).map(|id| {
+    let newer_id = if access.is_in_place { None } else { found.saved.newer_id.as_ref() };
+    let newer = newer_id.map(|id| {
         format!(
             " The cluster with the ID {id} has saved newer users and roles, which are not used."
         )

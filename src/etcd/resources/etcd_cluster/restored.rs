@@ -6,7 +6,9 @@ use planner::{config::cluster_handle::ClusterHandle, etcd_cluster::Config, name:
 use crate::context::{Context, When};
 
 pub(super) fn note(context: &Context, config: &Config) {
-    if let Some(name) = config.common.name.known().filter(|_| !config.restore.is_null()) {
+    if let Some(name) = config.common.name.known()
+        && !config.restore.is_null()
+    {
         context.names.take(When::Planned, &claim(name), [""]);
     }
 }

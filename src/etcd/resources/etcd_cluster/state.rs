@@ -65,7 +65,7 @@ fn handle(state: &Config, desired: &Desired) -> ClusterHandle {
         name: desired.name.as_str().into(),
         id: when_created(&desired.id),
         client_name: when_created(&admitted(desired, Role::Client)),
-        admin_user: desired.admin_user.clone().filter(|_| desired.is_root()).into(),
+        admin_user: if desired.is_root() { desired.admin_user.clone().into() } else { Attr::Null },
         certificate_revocation: flag(desired.checks_revocation),
         http_gateway: flag(desired.has_gateway),
         password_only_clients: flag(desired.is_password_only),

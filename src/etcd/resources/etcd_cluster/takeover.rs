@@ -75,7 +75,9 @@ async fn add_file_systems(hosts: &Hosts, desired: &Desired, observed: &mut Obser
         Some(async move { (key, hosts.observe(key, request).await) })
     });
     for (key, answer) in join_all(queries).await {
-        if let (Ok(response), Some(Fact::Known(host))) = (answer, observed.hosts.get_mut(key)) {
+        if let Ok(response) = answer
+            && let Some(Fact::Known(host)) = observed.hosts.get_mut(key)
+        {
             host.space.extend(from_response(response, "").space);
         }
     }
@@ -107,8 +109,8 @@ async fn add_processes(hosts: &Hosts, view: &mut View) {
         (key, tokio::time::timeout(LIMIT, hosts.observe(key, request)).await)
     });
     for (key, answer) in join_all(queries).await {
-        if let (Ok(Ok(response)), Some(Fact::Known(host))) =
-            (answer, view.observed.hosts.get_mut(key))
+        if let Ok(Ok(response)) = answer
+            && let Some(Fact::Known(host)) = view.observed.hosts.get_mut(key)
         {
             host.processes = from_response(response, "").processes;
         }
@@ -138,7 +140,9 @@ pub(super) async fn add_originals(
         Some(async move { (key, tokio::time::timeout(limit, hosts.observe(key, request)).await) })
     });
     for (key, answer) in join_all(queries).await {
-        if let (Ok(Ok(response)), Some(Fact::Known(host))) = (answer, observed.hosts.get_mut(key)) {
+        if let Ok(Ok(response)) = answer
+            && let Some(Fact::Known(host)) = observed.hosts.get_mut(key)
+        {
             host.certificates.extend(from_response(response, "").certificates);
         }
     }

@@ -86,8 +86,9 @@ impl Authorities {
         let root = &first.root_fingerprint;
         let nodes = UnmanagedCa::nodes(&self.cas, root);
         let is_shared = members.iter().all(|member| member.root_fingerprint == *root);
-        let Some(active) = nodes.first().filter(|_| is_shared) else {
-            return self.check_all_read(config).map(|()| None);
+        let active = match nodes.first() {
+            Some(active) if is_shared => active,
+            _ => return self.check_all_read(config).map(|()| None),
         };
         if !active.facts.obstacle.is_empty() {
             return Err(format!(

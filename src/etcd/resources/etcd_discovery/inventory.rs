@@ -192,7 +192,10 @@ async fn query(
     target: &SshTarget,
     member: &UnmanagedMember,
 ) -> Option<EtcdFact> {
-    let endpoint = member.client_url().filter(|_| member.tls.is_some())?;
+    let endpoint = match member.client_url() {
+        Some(endpoint) if member.tls.is_some() => endpoint,
+        _ => return None,
+    };
     let observe = |request| access.observe(target, request);
     let answer = credentials::query(observe, endpoint, member.credentials()).await;
     Some(answer.ok()?.1)
@@ -204,7 +207,10 @@ async fn observe_disks(
     target: &SshTarget,
     member: &UnmanagedMember,
 ) -> Option<HostFacts> {
-    let data = member.data_directory().filter(|_| member.status.is_some())?;
+    let data = match member.data_directory() {
+        Some(data) if member.status.is_some() => data,
+        _ => return None,
+    };
     let request = ObserveRequest {
         files: vec![FileQuery { path: PURGE_SCRIPT.to_owned(), content: false }],
         space: [data, SAFE_DATA_DIR].map(str::to_owned).into(),

@@ -106,7 +106,9 @@ impl Resource<Config> for EtcdRbac {
                 let cluster = values.cluster.known();
                 cluster.is_some_and(|cluster| cluster.password_only_clients.is_true())
             };
-            if let Some(desired) = desired.as_ref().filter(|_| is_password_only(&change.config)) {
+            if let Some(desired) = &desired
+                && is_password_only(&change.config)
+            {
                 check_password_only(
                     &what,
                     desired,
@@ -247,8 +249,10 @@ impl EtcdRbac {
             // The apply reports a cluster that is unreachable.
             observed = self.observe(values).await.ok();
         }
-        let created = observed.as_ref().filter(|_| baseline.is_creation);
-        let rules = created.map_or(&baseline.rules, |observed| &observed.rules);
+        let rules = match &observed {
+            Some(observed) if baseline.is_creation => &observed.rules,
+            _ => &baseline.rules,
+        };
         let what = values.what();
         let steps = plan(desired, rules, &baseline.applied);
         if let Some(observed) = &observed
@@ -280,7 +284,8 @@ impl EtcdRbac {
         let mut diagnostics = Diagnostics::default();
         let desired = Desired::read(&change.config, &mut diagnostics);
         change.config.check_passwords(&mut diagnostics);
-        let Some(desired) = desired.filter(|_| !diagnostics.has_errors()) else {
+        let valid = if diagnostics.has_errors() { None } else { desired };
+        let Some(desired) = valid else {
             diagnostics.error(
                 Path::NONE,
                 "Invalid users or roles",

@@ -35,7 +35,9 @@ const BLOCK: AttributeName = planner::backup::RESTORE;
 /// release accepted.
 pub(crate) fn check_change(prior: &RestoreConfig, planned: &RestoreConfig) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
-    if let Some(s3) = planned.source.s3.known().filter(|_| planned != prior) {
+    if let Some(s3) = planned.source.s3.known()
+        && planned != prior
+    {
         diagnostics.extend_in(BLOCK, bucket::check_ca_certificate(&s3.place));
     }
     diagnostics

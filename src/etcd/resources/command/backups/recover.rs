@@ -186,7 +186,10 @@ async fn write(backup: &Backup, output: &Path, disables_auth: bool) -> Result<()
                 progress.at(reached.unsigned_abs(), Some(revision.unsigned_abs()));
             })
         });
-        for delta in backup.replay.deltas.iter().take_while(|_| !sender.is_closed()) {
+        for delta in &backup.replay.deltas {
+            if sender.is_closed() {
+                break;
+            }
             // The replay reports why it has stopped reading.
             each_piece(delta, async |piece| sender.send(Ok(piece)).await.or(Ok(()))).await?;
         }

@@ -47,7 +47,9 @@ pub(super) async fn select(
     let scope = scope(sources)?;
     let survey = Survey::run(access, &scope, Depth::Status).await;
     // That host may be the only one of a cluster, which would then be left out silently.
-    if let (Some(problem), true) = (survey.unreachable_hosts().first(), names.is_empty()) {
+    if let Some(problem) = survey.unreachable_hosts().first()
+        && names.is_empty()
+    {
         let cause = &problem.sentence;
         return Err(format!("{cause}. Name the clusters, or remove the host from --host").into());
     }

@@ -63,7 +63,7 @@ pub(super) fn nodes(handle: &Attr<ClusterHandle>) -> Nodes {
             node.host.parse::<IpAddr>().is_ok() && address.as_ref() == Some(&node.host);
         let login = handle.ssh.known()?.get(&key).map(Attr::or_default).unwrap_or_default();
         let node = NodeConfig {
-            address: address.filter(|_| !is_implied),
+            address: if is_implied { None } else { address },
             port: login.port.decided()?,
             user: login.user.decided()?,
             ssh_profile: login.ssh_profile.decided()?,

@@ -69,7 +69,7 @@ pub(super) fn plan(logins: Option<&Logins>, prior: &Access, nodes: &Nodes) -> Ma
         logins.first_use(node)?;
         let stays =
             prior.nodes.get(key).is_some_and(|old| MachineChange::between(old, node).keeps_pin);
-        let kept = pinned(pins, key).filter(|_| stays);
+        let kept = if stays { pinned(pins, key) } else { None };
         Some((key.clone(), kept.map_or_else(Attr::unknown, Attr::from)))
     }))
 }
@@ -84,7 +84,7 @@ pub(super) fn check(logins: &Logins, prior: &Nodes, planned: &Nodes) -> Diagnost
             new.host_key.is_none() && MachineChange::between(old, new).keeps_pin
         });
         let mismatch = logins.first_use(old).and_then(|first_use| first_use.mismatch());
-        if let Some(error) = mismatch.filter(|_| stays) {
+        if stays && let Some(error) = mismatch {
             let summary = format!("The host key of {} has changed", old.host);
             let cause = format!(
                 "{} The provider did not log in.",

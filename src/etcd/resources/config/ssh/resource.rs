@@ -247,7 +247,9 @@ impl Resource for WithSsh {
                 }
                 let pins = host_keys::plan(logins, &prior, &planned.nodes);
                 self.restore(planned, if is_cluster { &prior } else { &proposed }, pins);
-                if let Some(logins) = logins.filter(|_| self.role != Role::Snapshot) {
+                if let Some(logins) = logins
+                    && self.role != Role::Snapshot
+                {
                     plan.diagnostics.extend(host_keys::check(logins, &prior.nodes, &planned.nodes));
                 }
             });
@@ -257,7 +259,9 @@ impl Resource for WithSsh {
             if configured.may_be_respelled(&prior.nodes) {
                 Access::edit(&mut plan.planned, |planned| planned.nodes = Nodes::unknown());
             }
-            if let Some(context) = context.filter(|_| !plan.diagnostics.has_errors()) {
+            if let Some(context) = context
+                && !plan.diagnostics.has_errors()
+            {
                 plan.diagnostics.extend(preview::warn(&context, &nodes));
             }
             plan

@@ -157,7 +157,7 @@ impl OperationAction {
     /// The steps as a paragraph of the plan.
     async fn forecast(&self, cluster: &Attr<Config>) -> Result<String, Diagnostics> {
         let context = ready(&self.shared.get()).ok();
-        let known = cluster.known().filter(|_| cluster.is_wholly_known());
+        let known = if cluster.is_wholly_known() { cluster.known() } else { None };
         let Some((context, cluster)) = context.zip(known) else {
             return Ok("The steps cannot be listed, because this run first changes the cluster \
                        or the provider's configuration."

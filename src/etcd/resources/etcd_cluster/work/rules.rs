@@ -23,7 +23,8 @@ impl ClusterWork<'_> {
     ) -> Result<String, HostError> {
         let is_resumed =
             backup_in_progress(self.desired, &lock_ignoring_poison(&self.last)).is_some();
-        let reads = nodes.iter().filter(|_| is_resumed || self.desired.keeps_rules()).map(|key| {
+        let sources = if is_resumed || self.desired.keeps_rules() { nodes } else { &[] };
+        let reads = sources.iter().map(|key| {
             let request = ReadRulesRequest {
                 data_path: if is_resumed {
                     String::new()
@@ -39,7 +40,7 @@ impl ClusterWork<'_> {
             responses.iter().flat_map(|read| &read.rules).filter_map(|text| Rules::parse(text));
         let is_announced = are_lost_rules_announced(self.hosts.context(), &self.desired.name);
         let saved = backup.saved.rules.as_ref().map(|(rules, _)| rules);
-        let fault = backup.saved.error.as_deref().filter(|_| !is_announced);
+        let fault = if is_announced { None } else { backup.saved.error.as_deref() };
         let rules = restored_rules(self.desired, is_resumed, found, saved, fault)?
             .map(|rules| rules.to_json());
         try_join_all(
