@@ -6,19 +6,19 @@ use super::{
     step::{FilePlace, Step},
 };
 
-/// Returns the first of `steps` that `approved` does not cover. `now` is the observation that
-/// `steps` were planned from.
+/// Returns the first of `steps` that `approved` does not cover. `observed` is the observation
+/// that `steps` were planned from.
 ///
 /// Facts that the plan did not have, such as a storage that was not yet observed, may narrow or
 /// split a step. They may widen it only if the configuration allows that. Preparatory steps touch
 /// no user data and need no approval.
 pub fn first_unapproved_step<'a>(
     desired: &Desired,
-    now: &Observed,
+    observed: &Observed,
     approved: &[Step],
     steps: &'a [Step],
 ) -> Option<&'a Step> {
-    let approval = Approved { desired, now, steps: approved };
+    let approval = Approved { desired, observed, steps: approved };
     // A rebuilt image is pushed to the registry even if the steps after that are not approved.
     let is_publish = |step: &&Step| matches!(step, Step::PublishArtifact { .. });
     let last = steps.iter().find(is_publish).map_or(u8::MAX, Step::stage);
@@ -29,7 +29,7 @@ pub fn first_unapproved_step<'a>(
 /// The steps that the user saw in the plan.
 struct Approved<'a> {
     desired: &'a Desired,
-    now: &'a Observed,
+    observed: &'a Observed,
     steps: &'a [Step],
 }
 
@@ -49,44 +49,50 @@ impl Approved<'_> {
             Step::AdoptLocal { path } => self.any(|known| {
                 known == step || matches!(known, Step::WriteLocal { path: to } if to == path)
             }),
-            Step::AdoptFile(place) => self.file(place, |_| true),
+            Step::AdoptFile(place) => self.covers_file(place, |_| true),
             Step::Upload { place, replaces } | Step::DownloadByNode { place, replaces } => {
                 // Only an apply can find out whether a file from an interrupted run is complete.
-                let is_unfinished = self.now.unfinished_uploads.contains(&place.key());
+                let is_unfinished = self.observed.unfinished_uploads.contains(&place.key());
                 let may_replace = self.desired.overwrite || is_unfinished;
-                self.file(place, |known| match known {
-                    Step::Upload { replaces: too, .. }
-                    | Step::DownloadByNode { replaces: too, .. } => {
-                        !replaces || *too || may_replace
+                self.covers_file(place, |known| match known {
+                    Step::Upload { replaces: planned_replaces, .. }
+                    | Step::DownloadByNode { replaces: planned_replaces, .. } => {
+                        !replaces || *planned_replaces || may_replace
                     }
                     _ => is_unfinished,
                 })
             }
-            Step::AdoptTag { place, .. } => self.any(|known| tag(known) == Some(place)),
+            Step::AdoptTag { place, .. } => self.any(|known| tag_of(known) == Some(place)),
             Step::RestoreTag { place, .. } => self.any(|known| {
-                let is_planned = matches!(known, Step::RestoreTag { .. }) || moves(known);
-                is_planned && tag(known) == Some(place)
+                let is_planned = matches!(known, Step::RestoreTag { .. }) || overwrites_tag(known);
+                is_planned && tag_of(known) == Some(place)
             }),
             Step::PushInstaller { place, replaces }
             | Step::CopyInstaller { place, replaces, .. }
             | Step::PublishArtifact { place, replaces } => self.any(|known| {
                 let is_written = !matches!(known, Step::AdoptTag { .. } | Step::RestoreTag { .. });
-                let may_move = !replaces || moves(known) || self.overwrites(place);
-                tag(known) == Some(place) && is_written && may_move
+                let may_move = !replaces || overwrites_tag(known) || self.may_overwrite_tag(place);
+                tag_of(known) == Some(place) && is_written && may_move
             }),
             Step::RemoveFile { storage, node, volume, is_shared } => self.any(|known| {
                 matches!(
                     known,
-                    Step::RemoveFile { storage: on, node: of, volume: what, is_shared: all }
-                        if on == storage && what == volume && all == is_shared
-                            && (*all || of == node)
+                    Step::RemoveFile {
+                        storage: planned_storage,
+                        node: planned_node,
+                        volume: planned_volume,
+                        is_shared: planned_is_shared,
+                    } if planned_storage == storage
+                        && planned_volume == volume
+                        && planned_is_shared == is_shared
+                        && (*is_shared || planned_node == node)
                 )
             }),
         }
     }
 
     /// Whether the plan lists every node that receives the file, in a step that `allows` accepts.
-    fn file(&self, place: &FilePlace, allows: impl Fn(&Step) -> bool) -> bool {
+    fn covers_file(&self, place: &FilePlace, allows: impl Fn(&Step) -> bool) -> bool {
         let is_planned = |node: &String| {
             self.any(|known| {
                 let (Step::AdoptFile(at)
@@ -108,14 +114,14 @@ impl Approved<'_> {
     }
 
     /// Whether the configuration allows this tag to be overwritten.
-    fn overwrites(&self, place: &Tagged) -> bool {
+    fn may_overwrite_tag(&self, place: &Tagged) -> bool {
         let installer = self.desired.installer.as_ref();
         installer.is_some_and(|expected| expected.place == *place && expected.overwrite_tag)
     }
 }
 
 /// The tag that a step creates or adopts.
-fn tag(step: &Step) -> Option<&Tagged> {
+fn tag_of(step: &Step) -> Option<&Tagged> {
     match step {
         Step::PushInstaller { place, .. }
         | Step::CopyInstaller { place, .. }
@@ -127,7 +133,7 @@ fn tag(step: &Step) -> Option<&Tagged> {
 }
 
 /// Whether a step overwrites a tag that points to other content.
-fn moves(step: &Step) -> bool {
+fn overwrites_tag(step: &Step) -> bool {
     matches!(
         step,
         Step::PushInstaller { replaces: true, .. }
@@ -155,9 +161,9 @@ mod tests {
     /// The first step that is needed now but was not in the plan for `before`.
     fn unapproved(desired: &Desired, before: &Observed, world: &World) -> Option<String> {
         let approved = plan(desired, before).steps;
-        let now = world.observe(desired);
-        let steps = plan(desired, &now).steps;
-        first_unapproved_step(desired, &now, &approved, &steps).map(ToString::to_string)
+        let observed = world.observe(desired);
+        let steps = plan(desired, &observed).steps;
+        first_unapproved_step(desired, &observed, &approved, &steps).map(ToString::to_string)
     }
 
     #[test]

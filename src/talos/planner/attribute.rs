@@ -26,28 +26,30 @@ pub fn attribute(desired: &Desired, step: &Step) -> Path {
         Step::Build { .. } => Config::BUILDER.member(BuilderConfig::IMAGER),
         Step::AdoptFile(place)
         | Step::Upload { place, .. }
-        | Step::DownloadByNode { place, .. } => storage(desired, &place.storage, &place.nodes),
+        | Step::DownloadByNode { place, .. } => {
+            storage_attribute(desired, &place.storage, &place.nodes)
+        }
         Step::RemoveFile { storage: id, node, .. } => {
-            storage(desired, id, std::slice::from_ref(node))
+            storage_attribute(desired, id, std::slice::from_ref(node))
         }
         Step::PushInstaller { place, .. }
         | Step::CopyInstaller { place, .. }
         | Step::PublishArtifact { place, .. }
         | Step::AdoptTag { place, .. }
-        | Step::RestoreTag { place, .. } => repository(desired, place),
+        | Step::RestoreTag { place, .. } => repository_attribute(desired, place),
     }
 }
 
 /// The `proxmox` block with this storage and one of these nodes, or the first block if none
 /// matches.
-fn storage(desired: &Desired, id: &str, nodes: &[String]) -> Path {
+fn storage_attribute(desired: &Desired, id: &str, nodes: &[String]) -> Path {
     let index = desired.targets.iter().position(|target| {
         target.storage == id && nodes.iter().any(|node| target.nodes.contains(node))
     });
     ProxmoxConfig::path(index.unwrap_or_default(), ProxmoxConfig::STORAGE)
 }
 
-fn repository(desired: &Desired, place: &Tagged) -> Path {
+fn repository_attribute(desired: &Desired, place: &Tagged) -> Path {
     if desired.artifact.as_ref() == Some(place) {
         Config::ARTIFACT_REPOSITORY.into()
     } else {

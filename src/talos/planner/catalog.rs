@@ -9,7 +9,7 @@ use super::{
     config::{Config, OverlayConfig},
     desired::{Desired, Source},
     extension::{Lookup, look_up},
-    release::{TalosVersion, missing_version},
+    release::{TalosVersion, suggest_available_version},
 };
 
 /// The versions, extensions and overlays that a factory offers.
@@ -103,7 +103,7 @@ fn check_version(
 ) -> bool {
     match versions {
         Fact::Known(versions) => {
-            if let Some(instead) = missing_version(version, versions) {
+            if let Some(instead) = suggest_available_version(version, versions) {
                 diagnostics.error(
                     Config::TALOS_VERSION,
                     format!("The factory does not offer Talos {version}"),

@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 use super::{platform::Architecture, reference::Variant, release::TalosVersion};
 
 pub use profile::ImagerLayout;
-pub(super) use profile::{LAYOUT, layout_error};
+pub(super) use profile::{LAYOUT_PREFIX, layout_error};
 
 /// Version of the encoding that IDs are hashed from. Changing it changes the ID of every image.
-const FORMAT: u32 = 1;
+const ID_ENCODING_VERSION: u32 = 1;
 
 /// Platforms that have no built-in profile, or one whose output is not a raw image compressed with
 /// zstd (Talos 1.8 to 1.13, `pkg/imager/profile/default.go`).
@@ -92,8 +92,8 @@ impl ImagerInputs {
 
     /// The SHA-256 of the inputs, in lowercase hexadecimal.
     pub fn id(&self) -> String {
-        let text =
-            serde_json::to_string(&(FORMAT, self)).expect("strings and numbers serialize to JSON");
+        let text = serde_json::to_string(&(ID_ENCODING_VERSION, self))
+            .expect("strings and numbers serialize to JSON");
         sha256(text.as_bytes())
     }
 

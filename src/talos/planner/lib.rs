@@ -48,7 +48,7 @@ pub use imager::{
 pub use import::check_imported;
 pub use imported_file::ImportedFile;
 pub use observed::{
-    Absent, Observed, ObservedLocalFile, ObservedStorage, ObservedTag, Refused, schematic_at,
+    Absent, Observed, ObservedLocalFile, ObservedStorage, ObservedTag, Refused, schematic_key,
 };
 pub use overlay::check_overlay;
 pub use plan::{
@@ -63,7 +63,9 @@ pub use recorded::{
 pub use reference::{
     FactoryUrl, PUBLIC_FACTORY, Variant, artifact_tag, default_tag, factory_installer, is_digest,
 };
-pub use release::{InvalidVersion, KubernetesVersion, TalosVersion, mismatch, missing_version};
+pub use release::{
+    InvalidVersion, KubernetesVersion, TalosVersion, mismatch, suggest_available_version,
+};
 pub use schematic::{
     Bootloader, EnrollKeys, InvalidSchematic, Meta, Overlay, ParseError, Schematic, SchematicId,
     Value,

@@ -20,7 +20,7 @@ use super::{
 /// The latest observation, together with the record of earlier applies. Stored in private state.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Observed {
-    /// Whether a factory has a schematic, keyed by [`schematic_at`].
+    /// Whether a factory has a schematic, keyed by [`schematic_key`].
     pub schematics: BTreeMap<String, Fact<bool>>,
     /// Identifies the Proxmox cluster by the fingerprint of its self-signed CA. `None` if the
     /// cluster did not report it.
@@ -122,8 +122,8 @@ pub struct ObservedLocalFile {
     pub size_bytes: u64,
     /// `None` for a directory, and in states of builds that compared only sizes during a refresh.
     pub sha256: Option<String>,
-    /// Seconds and nanoseconds of the inode's last change. While it is the same, the file is not
-    /// hashed again.
+    /// The time of the inode's last change, in seconds and nanoseconds. The file is not hashed
+    /// again while this time and its size are unchanged.
     #[serde(default)]
     pub changed_at: Option<(i64, i64)>,
 }
@@ -139,14 +139,14 @@ impl ObservedLocalFile {
 }
 
 /// The key of a schematic in [`Observed::schematics`].
-pub fn schematic_at(url: &FactoryUrl, id: &SchematicId) -> String {
+pub fn schematic_key(url: &FactoryUrl, id: &SchematicId) -> String {
     format!("{id} at {}", url.as_str())
 }
 
 impl Observed {
     /// Whether the factory has the schematic. `None` if it was not queried.
     pub(super) fn schematic(&self, url: &FactoryUrl, id: &SchematicId) -> Option<&Fact<bool>> {
-        self.schematics.get(&schematic_at(url, id))
+        self.schematics.get(&schematic_key(url, id))
     }
 
     /// Serializes the observation for private state.
@@ -166,9 +166,9 @@ impl Observed {
     /// Whether the endpoint now belongs to a different Proxmox cluster than the recorded one. That
     /// cluster may use the same node and storage names.
     pub fn is_different_cluster(&self) -> bool {
-        let differs_from =
+        let is_different =
             |recorded| self.cluster.as_ref().is_some_and(|actual| actual != recorded);
-        self.recorded.cluster.as_ref().is_some_and(differs_from)
+        self.recorded.cluster.as_ref().is_some_and(is_different)
     }
 
     /// `None` if the storage was not queried on this node.
@@ -192,19 +192,19 @@ impl Observed {
         {
             return Some(Bytes { sha256: sha256.clone(), size_bytes });
         }
-        let registered = self.registered(desired);
-        let there = || self.artifact(desired)?.bytes();
+        let registered = self.registry_bytes(desired);
+        let published = || self.artifact(desired)?.bytes();
         let recorded = self.recorded.bytes(&desired.content());
         // If two runs build concurrently, the first build to reach the registry wins.
         if matches!(desired.source, Source::Imager(_)) && !self.recorded.has_artifact(desired) {
-            return there().or(recorded);
+            return published().or(recorded);
         }
-        registered.or(recorded).or_else(there)
+        registered.or(recorded).or_else(published)
     }
 
     /// The registry's build, if it is the recorded one, or if the recorded one was deleted and
     /// another run has rebuilt it. All users of the registry get that build.
-    fn registered(&self, desired: &Desired) -> Option<Bytes> {
+    fn registry_bytes(&self, desired: &Desired) -> Option<Bytes> {
         let place = desired.artifact.as_ref()?;
         let recorded = self.recorded.tag(place)?;
         let actual = self.artifact(desired)?;

@@ -11,7 +11,7 @@ use super::{
 
 /// Part of the image name of every official overlay. All of them are for arm64 boards
 /// (siderolabs/overlays, `overlays.yaml`).
-const OFFICIAL: &str = "siderolabs/sbc-";
+const OFFICIAL_OVERLAY_IMAGE: &str = "siderolabs/sbc-";
 
 /// Rejects an architecture or a format that the overlay's board cannot boot.
 ///
@@ -29,7 +29,7 @@ pub fn check_overlay(desired: &Desired, diagnostics: &mut Diagnostics) {
         Source::Factory { .. } | Source::Copy(_) => return,
     };
     let architecture = desired.variant.architecture;
-    if image.contains(OFFICIAL) && architecture != Architecture::Arm64 {
+    if image.contains(OFFICIAL_OVERLAY_IMAGE) && architecture != Architecture::Arm64 {
         diagnostics.error(
             Config::ARCHITECTURE,
             "The overlay requires arm64",

@@ -4,7 +4,7 @@ use model::{Diagnostic, Path};
 
 use super::{
     desired::{Desired, Tagged},
-    findings::{Finding, Wait, findings, modified_file, remove},
+    findings::{Finding, Wait, findings, modified_file, removal_step},
     observed::Observed,
     step::Step,
 };
@@ -56,7 +56,7 @@ pub fn plan(desired: &Desired, observed: &Observed) -> Plan {
         for (found, list) in
             [(finding.refusal, &mut plan.refusals), (finding.warning, &mut plan.warnings)]
         {
-            // Report a problem that affects several nodes only for the first one.
+            // A diagnostic that applies to several nodes is reported only for the first one.
             let is_new = |found: &Diagnostic| {
                 let is_same =
                     |known: &Diagnostic| known.path == found.path && known.summary == found.summary;
@@ -108,7 +108,7 @@ pub fn plan_removal(observed: &Observed) -> Vec<Step> {
     let files = observed.recorded.files.iter().filter(|file| file.is_owned);
     let local = observed.recorded.local.iter().filter(|local| local.is_owned);
     let local = local.map(|local| Step::RemoveLocal { path: local.path.clone() });
-    let files = files.filter_map(|file| remove(observed, file));
+    let files = files.filter_map(|file| removal_step(observed, file));
     files.chain(local).collect()
 }
 

@@ -181,7 +181,7 @@ impl Recorded {
     }
 
     /// Records the effect of a step.
-    pub fn record(&mut self, desired: &Desired, step: &Step, done: &StepOutcome) {
+    pub fn record(&mut self, desired: &Desired, step: &Step, outcome: &StepOutcome) {
         match step {
             Step::EnsureSchematic { .. } => {
                 if let Source::Factory { url, id, .. } = &desired.source {
@@ -190,30 +190,30 @@ impl Recorded {
                 }
             }
             Step::FetchImage { .. } | Step::Build { .. } => {
-                if let Some(bytes) = &done.bytes {
+                if let Some(bytes) = &outcome.bytes {
                     self.record_bytes(desired, bytes.clone());
                 }
             }
             // A file from an interrupted run counts as owned.
-            Step::AdoptFile(place) => self.placed(desired, place, done.is_changed, done),
-            Step::Upload { place, .. } => self.placed(desired, place, true, done),
+            Step::AdoptFile(place) => self.record_file(desired, place, outcome.is_changed, outcome),
+            Step::Upload { place, .. } => self.record_file(desired, place, true, outcome),
             // The node writes nothing if a file with the right checksum exists.
             Step::DownloadByNode { place, .. } => {
-                self.placed(desired, place, done.is_changed, done);
+                self.record_file(desired, place, outcome.is_changed, outcome);
             }
             Step::PushInstaller { place, .. } | Step::CopyInstaller { place, .. } => {
                 let content = desired.installer_content().unwrap_or_default();
-                self.tagged(place, content, done);
+                self.record_tag(place, content, outcome);
             }
             Step::ResolveInstallerDigest { from } => {
                 self.factory_installer = Some(RecordedInstaller {
                     reference: from.clone(),
-                    digest: done.digest.clone(),
+                    digest: outcome.digest.clone(),
                 });
             }
             Step::PublishArtifact { place, .. } => {
                 let content = desired.content();
-                self.tagged(place, content, done);
+                self.record_tag(place, content, outcome);
             }
             Step::AdoptTag { place, digest } | Step::RestoreTag { place, digest } => {
                 let is_installer =
@@ -224,18 +224,18 @@ impl Recorded {
                     desired.content()
                 };
                 // For an adopted artifact, the checksum comes from the registry.
-                if !is_installer && let Some(bytes) = &done.bytes {
+                if !is_installer && let Some(bytes) = &outcome.bytes {
                     self.record_bytes(desired, bytes.clone());
                 }
-                let done = StepOutcome {
+                let outcome = StepOutcome {
                     digest: Some(digest.clone()),
                     is_changed: matches!(step, Step::RestoreTag { .. }),
-                    ..done.clone()
+                    ..outcome.clone()
                 };
-                self.tagged(place, content, &done);
+                self.record_tag(place, content, &outcome);
             }
             Step::WriteLocal { path } | Step::AdoptLocal { path } => {
-                if let Some(bytes) = self.bytes_of(desired, done) {
+                if let Some(bytes) = self.outcome_bytes(desired, outcome) {
                     self.local.retain(|local| local.path != *path);
                     self.local.push(RecordedLocal {
                         path: path.clone(),
@@ -252,21 +252,21 @@ impl Recorded {
         }
     }
 
-    fn bytes_of(&self, desired: &Desired, done: &StepOutcome) -> Option<Bytes> {
+    fn outcome_bytes(&self, desired: &Desired, outcome: &StepOutcome) -> Option<Bytes> {
         let recorded = self.image.as_ref();
         let recorded = recorded.filter(|image| image.content == desired.content());
-        done.bytes.clone().or_else(|| recorded.map(|image| image.bytes.clone()))
+        outcome.bytes.clone().or_else(|| recorded.map(|image| image.bytes.clone()))
     }
 
-    fn placed(
+    fn record_file(
         &mut self,
         desired: &Desired,
         place: &super::step::FilePlace,
         is_owned: bool,
-        done: &StepOutcome,
+        outcome: &StepOutcome,
     ) {
         let known = place.bytes.clone();
-        let Some(bytes) = known.or_else(|| self.bytes_of(desired, done)) else {
+        let Some(bytes) = known.or_else(|| self.outcome_bytes(desired, outcome)) else {
             return;
         };
         let nodes = if place.is_shared {
@@ -279,7 +279,7 @@ impl Recorded {
                 |file: &RecordedFile| file.storage == place.storage && file.volume == place.volume;
             self.files.retain(|file| !is_here(file));
         } else {
-            self.split(place);
+            self.split_shared_file(place);
         }
         for node in nodes {
             let is_owned = is_owned || self.is_imported(place, node);
@@ -307,7 +307,7 @@ impl Recorded {
 
     /// Converts the record of a formerly shared file into one record for each node that has seen
     /// it.
-    fn split(&mut self, place: &super::step::FilePlace) {
+    fn split_shared_file(&mut self, place: &super::step::FilePlace) {
         let (shared, mut files): (Vec<_>, Vec<_>) = self.files.drain(..).partition(|file| {
             file.is_shared && file.storage == place.storage && file.volume == place.volume
         });
@@ -323,14 +323,14 @@ impl Recorded {
         self.files = files;
     }
 
-    fn tagged(&mut self, place: &Tagged, content: String, done: &StepOutcome) {
-        let Some(digest) = &done.digest else { return };
+    fn record_tag(&mut self, place: &Tagged, content: String, outcome: &StepOutcome) {
+        let Some(digest) = &outcome.digest else { return };
         self.tags.retain(|tag| tag.place != *place);
         self.tags.push(RecordedTag {
             place: place.clone(),
             content,
             digest: digest.clone(),
-            is_owned: done.is_changed,
+            is_owned: outcome.is_changed,
         });
         self.tags.sort_by(|left, right| left.place.cmp(&right.place));
     }

@@ -76,7 +76,7 @@ impl fmt::Display for KubernetesVersion {
 
 /// For each minor version of Talos 1, the first and last supported minor version of Kubernetes 1
 /// (Talos `pkg/machinery/compatibility` at v1.13.0).
-const KUBERNETES: [(u64, u64, u64); 12] = [
+const SUPPORTED_KUBERNETES_MINORS: [(u64, u64, u64); 12] = [
     (2, 23, 25),
     (3, 24, 26),
     (4, 25, 27),
@@ -94,8 +94,9 @@ const KUBERNETES: [(u64, u64, u64); 12] = [
 /// Explains why two versions are incompatible. `None` if they are compatible or the Talos version
 /// is not in the table.
 pub fn mismatch(talos: &TalosVersion, kubernetes: &KubernetesVersion) -> Option<String> {
-    let (_, first, last) =
-        KUBERNETES.iter().find(|(minor, ..)| talos.0.major == 1 && talos.0.minor == *minor)?;
+    let (_, first, last) = SUPPORTED_KUBERNETES_MINORS
+        .iter()
+        .find(|(minor, ..)| talos.0.major == 1 && talos.0.minor == *minor)?;
     let fits = kubernetes.0.major == 1 && (*first..=*last).contains(&kubernetes.0.minor);
     (!fits).then(|| {
         format!(
@@ -107,7 +108,7 @@ pub fn mismatch(talos: &TalosVersion, kubernetes: &KubernetesVersion) -> Option<
 
 /// Suggests an alternative to a version that the factory does not offer: the latest patch release
 /// of the same minor version, or else the closest match. `None` if the version is offered.
-pub fn missing_version(expected: &TalosVersion, offered: &[String]) -> Option<String> {
+pub fn suggest_available_version(expected: &TalosVersion, offered: &[String]) -> Option<String> {
     let expected_text = expected.to_string();
     if offered.contains(&expected_text) {
         return None;
@@ -184,8 +185,9 @@ mod tests {
     #[test]
     fn suggests_an_available_version() {
         let offered = ["v1.10.7", "v1.11.4", "v1.11.5", "v1.12.0"].map(str::to_owned);
-        let query =
-            |text: &str| missing_version(&TalosVersion::parse(text).expect("one"), &offered);
+        let query = |text: &str| {
+            suggest_available_version(&TalosVersion::parse(text).expect("one"), &offered)
+        };
         assert_eq!(query("v1.11.5"), None);
         assert_eq!(
             query("v1.11.9").as_deref(),
@@ -193,6 +195,9 @@ mod tests {
         );
         assert_eq!(query("v1.21.5").as_deref(), Some("the closest available version is v1.11.5"));
         let expected = TalosVersion::parse("v1.11.5").expect("one");
-        assert_eq!(missing_version(&expected, &[]).as_deref(), Some("no versions are available"));
+        assert_eq!(
+            suggest_available_version(&expected, &[]).as_deref(),
+            Some("no versions are available")
+        );
     }
 }

@@ -204,8 +204,9 @@ fn installer(config: &Config, desired: &Desired, diagnostics: &mut Diagnostics) 
     }
     let tag = inputs.imager.split('@').next().unwrap_or_default();
     let tag = tag.rsplit_once(':').map_or("", |(_, tag)| tag);
-    let differs_from = release::TalosVersion::parse(tag).is_ok_and(|tagged| tagged != *version);
-    if differs_from {
+    let has_other_version =
+        release::TalosVersion::parse(tag).is_ok_and(|tagged| tagged != *version);
+    if has_other_version {
         diagnostics.warning(
             Config::BUILDER.member(BuilderConfig::IMAGER),
             "Imager version differs from talos_version",

@@ -2,9 +2,9 @@
 //! node, deletion, tasks and privileges.
 //!
 //! A [`Client`] retries reads, and always distinguishes "does not exist" (`None` or
-//! [`ErrorKind::NotFound`]) from "unknown" (any other [`ErrorKind`]). Uploads are streamed in constant memory
-//! and report any partial file that they leave ([`Error::left`]). [`distribute()`] transfers one
-//! file to several storages concurrently.
+//! [`ErrorKind::NotFound`]) from "unknown" (any other [`ErrorKind`]). Uploads are streamed in
+//! constant memory and report any partial file that they leave ([`Error::left`]). [`distribute()`]
+//! transfers one file to several storages concurrently.
 //!
 //! Out of scope: virtual machines, networks, users, and anything else that is not a file on a
 //! storage.

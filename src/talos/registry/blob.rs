@@ -11,7 +11,7 @@ use tokio::io::{AsyncWrite, AsyncWriteExt};
 
 use crate::{
     client::{Call, Registries},
-    content::{Content, Slot},
+    content::{BodyErrorSlot, Content},
     digest::Hasher,
     endpoint::is_same_server,
     error::{Error, RequestContext},
@@ -23,17 +23,17 @@ use crate::{
 };
 
 /// How many times per timeout period an upload's progress is checked.
-const STALL_CHECKS: u32 = 20;
+const STALL_CHECKS_PER_TIMEOUT: u32 = 20;
 
 /// A blob download in progress.
-pub(crate) struct Opened {
+pub(crate) struct BlobDownload {
     response: Response,
     pub(crate) context: RequestContext,
     /// Bytes to discard, because a server without range support sends the blob from the start.
     skip: u64,
 }
 
-impl Opened {
+impl BlobDownload {
     /// The next chunk, or `None` at the end.
     pub(crate) async fn chunk(
         &mut self,
@@ -92,7 +92,7 @@ impl Registries {
         repository: &Repository,
         descriptor: &Descriptor,
         offset: u64,
-    ) -> Result<Opened, Error> {
+    ) -> Result<BlobDownload, Error> {
         let url = self.url(repository, &format!("blobs/{}", descriptor.digest))?;
         let what = format!("read {repository}@{}", descriptor.digest);
         let mut call = Call::new(Method::GET, url, repository, Access::Pull, what);
@@ -108,7 +108,7 @@ impl Registries {
             StatusCode::PARTIAL_CONTENT => 0,
             _ => return Err(self.unexpected_status(&call, response).await),
         };
-        Ok(Opened { response, context, skip })
+        Ok(BlobDownload { response, context, skip })
     }
 
     /// Streams a blob to `writer` and verifies its digest. An interrupted download is resumed.
@@ -154,7 +154,7 @@ impl Registries {
                     if received > before {
                         failures = 0;
                     }
-                    self.wait(&mut failures, None, error).await?;
+                    self.back_off_if_transient(&mut failures, None, error).await?;
                 }
             }
         };
@@ -193,7 +193,7 @@ impl Registries {
                 Ok(()) => break,
                 Err(Recovery::RetryLater(error)) => {
                     upload.cancel().await;
-                    self.wait_anyway(&mut failures, None, error).await?;
+                    self.back_off(&mut failures, None, error).await?;
                 }
                 Err(Recovery::RestartNow) => upload.cancel().await,
                 Err(Recovery::GiveUp(error)) => {
@@ -225,7 +225,7 @@ impl Registries {
         };
         let what = format!("start uploading {} to {repository}", descriptor.digest);
         let mut call = Call::new(Method::POST, url(mount_from)?, repository, Access::Push, what);
-        call.also = mount_from;
+        call.mount_source = mount_from;
         let mut result = self.send(&call).await;
         let is_refused = match &result {
             Ok(response) => response.status().is_client_error(),
@@ -235,7 +235,7 @@ impl Registries {
         // upload.
         if mount_from.is_some() && is_refused {
             call.url = url(None)?;
-            call.also = None;
+            call.mount_source = None;
             result = self.send(&call).await;
         }
         let response = result?;
@@ -286,7 +286,7 @@ enum Recovery {
 }
 
 /// Whether the registry expects a different offset, or has forgotten the upload.
-fn is_gap(error: &Error) -> bool {
+fn is_offset_rejected(error: &Error) -> bool {
     matches!(error, Error::Refused { status: 416, .. } | Error::NotFound { .. })
 }
 
@@ -306,14 +306,14 @@ impl Upload<'_> {
     async fn run(&mut self, failures: &mut u32) -> Result<(), Recovery> {
         let mut offset = 0;
         while let Err(error) = self.send_from(offset).await {
-            let is_gap = offset > 0 && is_gap(&error);
-            if !is_gap && !error.is_transient() {
+            let is_offset_rejected = offset > 0 && is_offset_rejected(&error);
+            if !is_offset_rejected && !error.is_transient() {
                 return Err(Recovery::GiveUp(error));
             }
             let text = error.to_string();
             // Wait before querying the offset, because the registry may still be writing received
             // data.
-            let waited = self.registries.wait_anyway(failures, None, error).await;
+            let waited = self.registries.back_off(failures, None, error).await;
             waited.map_err(Recovery::GiveUp)?;
             let Some(uploaded) = self.uploaded_bytes().await else {
                 tracing::debug!(
@@ -376,7 +376,7 @@ impl Upload<'_> {
 
     /// Sends a request once, with the data from `offset` as its body.
     async fn stream(&self, call: &Call<'_>, offset: u64) -> Result<Response, Error> {
-        let slot = Slot::default();
+        let slot = BodyErrorSlot::default();
         let meter = self.meter.clone();
         let body = self.content.body(self.descriptor, offset, meter, slot.clone()).await?;
         let sent = self.registries.send_once(call, Some(body));
@@ -396,7 +396,9 @@ impl Upload<'_> {
         let mut done = self.meter.done();
         let mut idle_checks = 0;
         loop {
-            if let Ok(result) = tokio::time::timeout(timeout / STALL_CHECKS, &mut sent).await {
+            if let Ok(result) =
+                tokio::time::timeout(timeout / STALL_CHECKS_PER_TIMEOUT, &mut sent).await
+            {
                 return result;
             }
             idle_checks += 1;
@@ -404,7 +406,7 @@ impl Upload<'_> {
                 done = self.meter.done();
                 idle_checks = 0;
             }
-            if idle_checks >= STALL_CHECKS {
+            if idle_checks >= STALL_CHECKS_PER_TIMEOUT {
                 return Err(Error::TimedOut {
                     context: call.context(),
                     seconds: timeout.as_secs(),
@@ -441,7 +443,7 @@ impl Upload<'_> {
         if error_body.has("DIGEST_INVALID") || error_body.has("SIZE_INVALID") {
             return Err(mismatch(&call.context(), self.descriptor, error_body.message));
         }
-        let who = self.registries.who(&call).await;
+        let who = self.registries.describe_credentials(&call).await;
         let context = call.context();
         Err(response::from_body(status, retry_after, error_body, context, who))
     }

@@ -23,7 +23,7 @@ use crate::{
 /// The timeout of the TCP and TLS handshakes.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The redirect limit of one request.
-const REDIRECTS: usize = 5;
+const MAX_REDIRECTS: usize = 5;
 
 /// The client's settings.
 #[derive(Clone, Debug)]
@@ -88,7 +88,7 @@ pub(crate) struct Call<'a> {
     pub(crate) repository: &'a Repository,
     pub(crate) access: Access,
     /// Another repository of the same registry for which the request needs pull access.
-    pub(crate) also: Option<&'a Repository>,
+    pub(crate) mount_source: Option<&'a Repository>,
     pub(crate) headers: HeaderMap,
     pub(crate) body: Bytes,
     /// The operation as a verb phrase, for error messages.
@@ -108,7 +108,7 @@ impl<'a> Call<'a> {
             url,
             repository,
             access,
-            also: None,
+            mount_source: None,
             headers: HeaderMap::new(),
             body: Bytes::new(),
             what: what.into(),
@@ -121,7 +121,7 @@ impl<'a> Call<'a> {
 
     fn scopes(&self) -> Vec<String> {
         let mut scopes = vec![self.access.scope(self.repository.name())];
-        scopes.extend(self.also.map(|also| Access::Pull.scope(also.name())));
+        scopes.extend(self.mount_source.map(|source| Access::Pull.scope(source.name())));
         scopes
     }
 }
@@ -189,38 +189,41 @@ impl Registries {
                     }
                 }
                 Ok(response) if response.status() == StatusCode::UNAUTHORIZED => {
-                    return Err(
-                        response::error(response, call.context(), self.who(call).await).await
-                    );
+                    return Err(response::error(
+                        response,
+                        call.context(),
+                        self.describe_credentials(call).await,
+                    )
+                    .await);
                 }
                 Ok(response) if is_transient(response.status()) => {
                     let pause = response::retry_after(response.headers());
-                    let who = self.who(call).await;
+                    let who = self.describe_credentials(call).await;
                     (pause, response::error(response, call.context(), who).await)
                 }
                 Ok(response) => return Ok(response),
                 Err(error) => (None, error),
             };
-            self.wait(&mut failures, pause, error).await?;
+            self.back_off_if_transient(&mut failures, pause, error).await?;
         }
     }
 
     /// Sleeps before the next attempt. Returns the error if it is permanent or no retries are left.
-    pub(crate) async fn wait(
+    pub(crate) async fn back_off_if_transient(
         &self,
         failures: &mut u32,
         requested: Option<Duration>,
         error: Error,
     ) -> Result<(), Error> {
         if error.is_transient() {
-            self.wait_anyway(failures, requested, error).await
+            self.back_off(failures, requested, error).await
         } else {
             Err(error)
         }
     }
 
-    /// Like [`Self::wait`], but retries any error.
-    pub(crate) async fn wait_anyway(
+    /// Like [`Self::back_off_if_transient`], but retries any error.
+    pub(crate) async fn back_off(
         &self,
         failures: &mut u32,
         requested: Option<Duration>,
@@ -322,7 +325,7 @@ impl Registries {
         match (&credentials, bearer) {
             _ if !is_registry => {}
             (Credentials::Bearer(token), _) => {
-                tokens.keep(host, &scopes, token::bearer(token), None);
+                tokens.insert(host, &scopes, token::bearer(token), None);
                 return Ok(());
             }
             (_, Some((realm, service))) => {
@@ -335,18 +338,18 @@ impl Registries {
                 let context = call.context();
                 let fetch = service.token(client, &credentials, &scopes, &context);
                 let (token, lifetime) = fetch.await?;
-                tokens.keep(host, &scopes, token::bearer(&token), Some(lifetime));
+                tokens.insert(host, &scopes, token::bearer(&token), Some(lifetime));
                 return Ok(());
             }
             (Credentials::Basic { user, password }, None)
                 if offered.contains(&Challenge::Basic) =>
             {
-                tokens.keep(host, &scopes, token::basic(user, password), None);
+                tokens.insert(host, &scopes, token::basic(user, password), None);
                 return Ok(());
             }
             _ => {}
         }
-        Err(response::error(response, call.context(), credentials.who()).await)
+        Err(response::error(response, call.context(), credentials.describe()).await)
     }
 
     /// The credentials for this call. They are cached per repository, because credential helpers
@@ -367,14 +370,14 @@ impl Registries {
     }
 
     /// Describes the credentials of this call, for messages.
-    pub(crate) async fn who(&self, call: &Call<'_>) -> String {
+    pub(crate) async fn describe_credentials(&self, call: &Call<'_>) -> String {
         let known = self.inner.credentials.lock().await;
-        known.get(call.repository).map_or_else(|| "this client".to_owned(), Credentials::who)
+        known.get(call.repository).map_or_else(|| "this client".to_owned(), Credentials::describe)
     }
 
     /// Converts a response with an unexpected status to an error.
     pub(crate) async fn unexpected_status(&self, call: &Call<'_>, response: Response) -> Error {
-        let who = self.who(call).await;
+        let who = self.describe_credentials(call).await;
         response::error(response, call.context(), who).await
     }
 }
@@ -385,7 +388,7 @@ fn follow(attempt: redirect::Attempt<'_>) -> redirect::Action {
     let was_secure = attempt.previous().last().is_some_and(|url| url.scheme() == "https");
     if was_secure && attempt.url().scheme() != "https" {
         attempt.error("the redirect downgrades from HTTPS to HTTP")
-    } else if attempt.previous().len() > REDIRECTS {
+    } else if attempt.previous().len() > MAX_REDIRECTS {
         attempt.error("too many redirects")
     } else {
         attempt.follow()

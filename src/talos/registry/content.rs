@@ -32,7 +32,7 @@ pub(crate) enum Content {
 
 /// Holds an error from a request body's stream, because the HTTP client reports only that the body
 /// failed.
-pub(crate) type Slot = Arc<Mutex<Option<Error>>>;
+pub(crate) type BodyErrorSlot = Arc<Mutex<Option<Error>>>;
 
 impl Content {
     /// Streams the blob from `offset` as a request body. Progress goes to `meter`, and a read error
@@ -42,7 +42,7 @@ impl Content {
         descriptor: &Descriptor,
         offset: u64,
         meter: Arc<Meter>,
-        slot: Slot,
+        slot: BodyErrorSlot,
     ) -> Result<reqwest::Body, Error> {
         let chunks = self.chunks(descriptor, offset).await?;
         let chunks = chunks.map(move |chunk| match chunk {

@@ -12,7 +12,7 @@ pub(crate) struct Endpoint {
 
 /// The API of the registry `host`. It uses HTTPS unless the host is local or listed in `insecure`.
 pub(crate) fn endpoint(host: &str, insecure: &[String]) -> Option<Endpoint> {
-    let is_local = ["localhost", "127.0.0.1", "[::1]"].contains(&name(host));
+    let is_local = ["localhost", "127.0.0.1", "[::1]"].contains(&without_port(host));
     let scheme =
         if is_local || insecure.iter().any(|insecure| insecure == host) { "http" } else { "https" };
     // Docker Hub serves its API under a different host name than its references use.
@@ -26,7 +26,7 @@ pub(crate) fn endpoint(host: &str, insecure: &[String]) -> Option<Endpoint> {
 }
 
 /// `host` without its port.
-fn name(host: &str) -> &str {
+fn without_port(host: &str) -> &str {
     if let Some(end) = host.find(']') {
         return &host[..=end];
     }

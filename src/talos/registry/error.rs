@@ -187,7 +187,7 @@ impl Error {
     pub fn is_transient(&self) -> bool {
         match self {
             // Retrying does not make a certificate trusted.
-            Self::Unreachable { source, .. } => !is_certificate(source),
+            Self::Unreachable { source, .. } => !is_certificate_error(source),
             Self::TimedOut { .. } | Self::RateLimited { .. } | Self::Server { .. } => true,
             _ => false,
         }
@@ -208,7 +208,7 @@ impl Error {
     /// enough.
     pub fn hint(&self) -> Option<String> {
         Some(match self {
-            Self::Unreachable { source, context } if is_certificate(source) => format!(
+            Self::Unreachable { source, context } if is_certificate_error(source) => format!(
                 "set the registry's CA file to the CA that signed the certificate of {}.",
                 context.host
             ),
@@ -254,15 +254,15 @@ impl Error {
 }
 
 /// Whether the error is a failed certificate verification.
-fn is_certificate(error: &(dyn StdError + 'static)) -> bool {
+fn is_certificate_error(error: &(dyn StdError + 'static)) -> bool {
     if let Some(error) = error.downcast_ref() {
         return matches!(error, rustls::Error::InvalidCertificate(_));
     }
     // `io::Error::source` skips the wrapped error and returns that error's source.
     let wrapped = error.downcast_ref::<io::Error>().and_then(io::Error::get_ref);
     match wrapped {
-        Some(wrapped) => is_certificate(wrapped),
-        None => error.source().is_some_and(is_certificate),
+        Some(wrapped) => is_certificate_error(wrapped),
+        None => error.source().is_some_and(is_certificate_error),
     }
 }
 
@@ -274,9 +274,9 @@ mod tests {
     fn finds_a_nested_certificate_error() {
         let refused = |cause| rustls::Error::InvalidCertificate(cause);
         let inner = io::Error::other(refused(rustls::CertificateError::UnknownIssuer));
-        assert!(is_certificate(&io::Error::other(inner)));
+        assert!(is_certificate_error(&io::Error::other(inner)));
         let inner = io::Error::other(rustls::Error::DecryptError);
-        assert!(!is_certificate(&io::Error::other(inner)));
-        assert!(!is_certificate(&io::Error::from(io::ErrorKind::TimedOut)));
+        assert!(!is_certificate_error(&io::Error::other(inner)));
+        assert!(!is_certificate_error(&io::Error::from(io::ErrorKind::TimedOut)));
     }
 }

@@ -75,7 +75,7 @@ impl Registries {
                 return Ok(Pushed { digest, outcome: Outcome::Adopted });
             }
             TagContent::Other(found) if overwrite => Outcome::Replaced(found),
-            TagContent::Other(found) => return Err(other(image, to, found)),
+            TagContent::Other(found) => return Err(other_content_error(image, to, found)),
         };
         self.put(to, &image.root).await?;
         Ok(Pushed { digest: image.digest(), outcome })
@@ -90,7 +90,7 @@ impl Registries {
     ) -> Result<Option<Pushed>, Error> {
         match self.tag_content(image, to).await? {
             TagContent::Same(digest) => Ok(Some(Pushed { digest, outcome: Outcome::Adopted })),
-            TagContent::Other(found) if !overwrite => Err(other(image, to, found)),
+            TagContent::Other(found) if !overwrite => Err(other_content_error(image, to, found)),
             TagContent::Other(_) | TagContent::Nothing => Ok(None),
         }
     }
@@ -213,6 +213,6 @@ impl Registries {
     }
 }
 
-fn other(image: &Image, to: &Reference, found: Digest) -> Error {
+fn other_content_error(image: &Image, to: &Reference, found: Digest) -> Error {
     Error::OtherContent { reference: Box::new(to.clone()), found, expected: image.digest() }
 }

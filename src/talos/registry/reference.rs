@@ -106,7 +106,7 @@ impl Reference {
     }
 
     /// The name by which the manifest is read: the digest, else the tag, else `latest`.
-    pub(crate) fn reading(&self) -> String {
+    pub(crate) fn manifest_name(&self) -> String {
         match (&self.digest, &self.tag) {
             (Some(digest), _) => digest.to_string(),
             (None, Some(tag)) => tag.clone(),
@@ -189,7 +189,7 @@ fn is_host(text: &str) -> bool {
 fn check_host(host: &str) -> Result<(), ReferenceError> {
     let allowed =
         |character: char| character.is_ascii_alphanumeric() || ".-:[]".contains(character);
-    characters("host", host, allowed, "letters, digits, \".\", \"-\", and a port after \":\"")
+    check_characters("host", host, allowed, "letters, digits, \".\", \"-\", and a port after \":\"")
 }
 
 /// Segments of `[a-z0-9]+` joined by one `.`, one or two `_`, or any number of `-`
@@ -204,7 +204,7 @@ fn check_name(name: &str, whole: &str, host_length: usize) -> Result<(), Referen
         return Err(ReferenceError::Empty { part: "path component", text: whole.to_owned() });
     }
     let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
-    characters(
+    check_characters(
         "name",
         name,
         |character| {
@@ -258,7 +258,7 @@ fn check_tag(tag: &str) -> Result<(), ReferenceError> {
     if tag.is_empty() {
         return Err(ReferenceError::Empty { part: "tag", text: tag.to_owned() });
     }
-    characters(
+    check_characters(
         "tag",
         tag,
         |character| character.is_ascii_alphanumeric() || "_.-".contains(character),
@@ -284,7 +284,7 @@ fn check_tag(tag: &str) -> Result<(), ReferenceError> {
     Ok(())
 }
 
-fn characters(
+fn check_characters(
     part: &'static str,
     text: &str,
     is_allowed: impl Fn(char) -> bool,

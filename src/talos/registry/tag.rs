@@ -128,8 +128,8 @@ impl Registries {
                 Ok(Ok(Some(bytes))) => Ok(bytes),
             };
             match bytes {
-                Ok(bytes) => return checked(&call, reference, &headers, bytes).map(Some),
-                Err(error) => self.wait(&mut failures, None, error).await?,
+                Ok(bytes) => return parse_verified(&call, reference, &headers, bytes).map(Some),
+                Err(error) => self.back_off_if_transient(&mut failures, None, error).await?,
             }
         }
     }
@@ -177,7 +177,7 @@ impl Registries {
                 message: error_body.message,
             });
         }
-        let who = self.who(&call).await;
+        let who = self.describe_credentials(&call).await;
         let context = call.context();
         Err(response::from_body(status, retry_after, error_body, context, who))
     }
@@ -190,7 +190,7 @@ impl Registries {
         verb: &str,
     ) -> Result<Call<'a>, Error> {
         let repository = reference.repository();
-        let url = self.url(repository, &format!("manifests/{}", reference.reading()))?;
+        let url = self.url(repository, &format!("manifests/{}", reference.manifest_name()))?;
         let what = format!("{verb} {reference}");
         let mut call = Call::new(method, url, repository, access, what);
         let accepted = HeaderValue::from_static(media_type::ACCEPTED);
@@ -199,7 +199,7 @@ impl Registries {
     }
 }
 
-fn checked(
+fn parse_verified(
     call: &Call<'_>,
     reference: &Reference,
     headers: &HeaderMap,

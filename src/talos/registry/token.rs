@@ -23,9 +23,9 @@ use crate::{
 /// The lifetime of a token without `expires_in`, as the specification defines it.
 const DEFAULT_LIFETIME: Duration = Duration::from_mins(1);
 /// Subtracted from a token's lifetime, up to half of it, so that it does not expire in transit.
-const MARGIN: Duration = Duration::from_secs(10);
+const EXPIRY_MARGIN: Duration = Duration::from_secs(10);
 /// The OAuth `client_id`.
-const CLIENT: &str = "terraform-provider-etcd";
+const OAUTH_CLIENT_ID: &str = "terraform-provider-etcd";
 
 /// The access that a request needs to a repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -51,31 +51,35 @@ pub(crate) struct Tokens(Mutex<HashMap<(String, String), Token>>);
 
 struct Token {
     value: Secret,
-    end: Option<Instant>,
+    expires_at: Option<Instant>,
 }
 
 impl Tokens {
     /// The cached `Authorization` value, unless it has expired.
     pub(crate) fn get(&self, host: &str, scopes: &[String]) -> Option<HeaderValue> {
         let known = self.0.lock().expect("no panic while it is locked");
-        let Token { value, end } = known.get(&(host.to_owned(), scopes.join(" ")))?;
-        if end.is_some_and(|end| end <= Instant::now()) {
+        let Token { value, expires_at } = known.get(&(host.to_owned(), scopes.join(" ")))?;
+        if expires_at.is_some_and(|expires_at| expires_at <= Instant::now()) {
             return None;
         }
         header(value)
     }
 
-    pub(crate) fn keep(
+    pub(crate) fn insert(
         &self,
         host: &str,
         scopes: &[String],
         value: Secret,
         lifetime: Option<Duration>,
     ) {
-        let end = lifetime
-            .map(|lifetime| Instant::now() + lifetime.saturating_sub(MARGIN.min(lifetime / 2)));
+        let expires_at = lifetime.map(|lifetime| {
+            Instant::now() + lifetime.saturating_sub(EXPIRY_MARGIN.min(lifetime / 2))
+        });
         let key = (host.to_owned(), scopes.join(" "));
-        self.0.lock().expect("no panic while it is locked").insert(key, Token { value, end });
+        self.0
+            .lock()
+            .expect("no panic while it is locked")
+            .insert(key, Token { value, expires_at });
     }
 }
 
@@ -130,7 +134,7 @@ impl Service<'_> {
         }
         let request = if let Credentials::Identity(identity) = credentials {
             let form = url::form_urlencoded::Serializer::new(String::new())
-                .extend_pairs([("grant_type", "refresh_token"), ("client_id", CLIENT)])
+                .extend_pairs([("grant_type", "refresh_token"), ("client_id", OAUTH_CLIENT_ID)])
                 .append_pair("service", self.name.unwrap_or_default())
                 .append_pair("scope", &scopes.join(" "))
                 .append_pair("refresh_token", identity.expose())
@@ -155,7 +159,7 @@ impl Service<'_> {
         let unreachable = |source| Error::Unreachable { context: context.clone(), source };
         let response = request.send().await.map_err(unreachable)?;
         if !response.status().is_success() {
-            let error = response::error(response, context.clone(), credentials.who()).await;
+            let error = response::error(response, context.clone(), credentials.describe()).await;
             return Err(error);
         }
         let body = response::read_body(response).await.map_err(unreachable)?;
@@ -187,9 +191,9 @@ mod tests {
         assert_eq!(scopes, ["repository:x/y:pull,push"]);
         assert_eq!(tokens.get("a.example", &scopes), None);
         let value = bearer(&Secret::new("t"));
-        tokens.keep("a.example", &scopes, value.clone(), Some(Duration::ZERO));
+        tokens.insert("a.example", &scopes, value.clone(), Some(Duration::ZERO));
         assert_eq!(tokens.get("a.example", &scopes), None);
-        tokens.keep("a.example", &scopes, value, Some(DEFAULT_LIFETIME));
+        tokens.insert("a.example", &scopes, value, Some(DEFAULT_LIFETIME));
         let kept = tokens.get("a.example", &scopes).expect("the token is valid");
         assert_eq!(kept, "Bearer t");
         assert!(kept.is_sensitive());

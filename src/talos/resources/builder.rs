@@ -113,7 +113,7 @@ impl Builder {
                         image.expected_bytes = size_bytes;
                     }
                     Event::Chunk(chunk) => {
-                        if let Err(error) = image.take(&chunk).await {
+                        if let Err(error) = image.write(&chunk).await {
                             return Ok(Response::new(Err(error)));
                         }
                     }
@@ -172,7 +172,7 @@ impl ImageWriter {
         }
     }
 
-    async fn take(&mut self, chunk: &[u8]) -> io::Result<()> {
+    async fn write(&mut self, chunk: &[u8]) -> io::Result<()> {
         self.digest.update(chunk);
         self.size_bytes += chunk.len() as u64;
         self.progress.at(self.size_bytes, Some(self.expected_bytes));

@@ -88,14 +88,14 @@ pub(super) fn unfinished_uploads(content: &str, cluster: Option<&str>) -> BTreeS
 }
 
 /// Cache entries that are unused for this long are deleted.
-const ABANDONED: Duration = Duration::from_hours(7 * 24);
+const MAX_UNUSED_AGE: Duration = Duration::from_hours(7 * 24);
 
 /// Deletes abandoned cache entries. Errors are ignored, because they do not affect this run.
 fn prune(images: &Path) {
     let is_old = |path: &Path| {
         let age = fs::metadata(path).and_then(|lock| lock.modified());
         let age = age.ok().and_then(|modified| modified.elapsed().ok());
-        age.is_some_and(|age| age > ABANDONED)
+        age.is_some_and(|age| age > MAX_UNUSED_AGE)
     };
     for entry in fs::read_dir(images).into_iter().flatten().flatten() {
         let path = entry.path().join("lock");
@@ -171,7 +171,7 @@ impl LockedImage {
                     }
                     Err(TryLockError::Error(error)) => return Err(failed(error)),
                 }
-                if is_same(&lock, &path) {
+                if is_current_lock_file(&lock, &path) {
                     lock.set_len(0).map_err(failed)?;
                     lock.write_all(operator.as_bytes()).map_err(failed)?;
                     return Ok(Self { directory: directory.clone(), _lock: lock });
@@ -182,7 +182,7 @@ impl LockedImage {
     }
 
     /// The path of the image while it is being written.
-    pub(super) fn unfinished(&self) -> PathBuf {
+    pub(super) fn partial_path(&self) -> PathBuf {
         self.directory.join("unfinished")
     }
 
@@ -195,7 +195,7 @@ impl LockedImage {
     /// process dies.
     pub(super) async fn journal(&self, entry: &JournalEntry) -> Result<(), Error> {
         let path = self.directory.join(JOURNAL);
-        let line = line(entry);
+        let line = journal_line(entry);
         blocking(move || {
             let failed = |source| Error::File { path: path.clone(), source };
             let mut options = File::options();
@@ -231,7 +231,7 @@ impl LockedImage {
         fetched: Fetched,
         is_compressed: bool,
     ) -> Result<Fetched, Error> {
-        let from = self.unfinished();
+        let from = self.partial_path();
         let to = self.image();
         let record = self.record();
         blocking(move || {
@@ -258,15 +258,15 @@ impl LockedImage {
         .await
     }
 
-    /// Removes the `settled` uploads from the journal, and deletes the entry if none is left. Other
-    /// interrupted uploads stay, together with the image that they need to resume.
+    /// Removes the `finished` uploads from the journal, and deletes the entry if none is left.
+    /// Other interrupted uploads stay, together with the image that they need to resume.
     pub(super) fn clear(self, finished: &BTreeSet<JournalEntry>) {
         let entries = read_journal(&self.directory);
         let left: BTreeSet<_> = entries.difference(finished).collect();
         let cleared = if left.is_empty() {
             fs::remove_dir_all(&self.directory)
         } else {
-            let text: Vec<u8> = left.into_iter().flat_map(line).collect();
+            let text: Vec<u8> = left.into_iter().flat_map(journal_line).collect();
             fs::write(self.directory.join(JOURNAL), text)
         };
         if let Err(error) = cleared {
@@ -277,14 +277,14 @@ impl LockedImage {
     }
 }
 
-fn line(entry: &JournalEntry) -> Vec<u8> {
+fn journal_line(entry: &JournalEntry) -> Vec<u8> {
     let mut line = serde_json::to_vec(entry).expect("strings serialize to JSON");
     line.push(b'\n');
     line
 }
 
 /// Whether the open lock file is still the file at `path`.
-fn is_same(lock: &File, path: &Path) -> bool {
+fn is_current_lock_file(lock: &File, path: &Path) -> bool {
     use std::os::unix::fs::MetadataExt;
     match (lock.metadata(), fs::metadata(path)) {
         (Ok(held), Ok(there)) => (held.dev(), held.ino()) == (there.dev(), there.ino()),
@@ -369,7 +369,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let first = slot(directory.path()).await;
         assert_eq!(first.cached().await, None);
-        fs::write(first.unfinished(), zstd::encode_all(&b"image"[..], 3).expect("compressed"))
+        fs::write(first.partial_path(), zstd::encode_all(&b"image"[..], 3).expect("compressed"))
             .expect("a file");
         let compressed = Fetched { size_bytes: 0, sha256: String::new() };
         let image = first.finish(compressed, true).await.expect("an image");
@@ -389,7 +389,7 @@ mod tests {
         let held = slot(directory.path()).await;
         let lock =
             File::options().write(true).open(held.directory.join("lock")).expect("it is there");
-        let then = std::time::SystemTime::now() - 2 * ABANDONED;
+        let then = std::time::SystemTime::now() - 2 * MAX_UNUSED_AGE;
         lock.set_modified(then).expect("the test owns the file");
         prune(&images);
         assert!(held.directory.exists(), "it is locked");
@@ -417,7 +417,7 @@ mod tests {
     async fn ignores_a_truncated_image() {
         let directory = tempfile::tempdir().expect("a directory");
         let first = slot(directory.path()).await;
-        fs::write(first.unfinished(), "image").expect("a file");
+        fs::write(first.partial_path(), "image").expect("a file");
         let image = Fetched { size_bytes: 5, sha256: String::new() };
         first.finish(image, false).await.expect("an image");
         fs::write(first.image(), "im").expect("a file");

@@ -51,8 +51,8 @@ impl Claims {
         lock_ignoring_poison(&self.table)
     }
 
-    /// Replaces the claims of `who`. Returns a location that another resource claims for different
-    /// content.
+    /// Replaces the claims of `owner`. Returns a location that another resource claims for
+    /// different content.
     pub(super) async fn claim(
         &self,
         owner: &str,
@@ -105,7 +105,7 @@ impl Claims {
     }
 
     /// The files with this content that other resources of this run wrote.
-    pub(super) fn written(&self, id: &str, content: &str) -> BTreeSet<VolumeKey> {
+    pub(super) fn written_by_others(&self, id: &str, content: &str) -> BTreeSet<VolumeKey> {
         let table = self.table();
         let is_written = |held_by: &BTreeMap<String, Holding>| {
             held_by.iter().any(|(other, holding)| {
@@ -142,8 +142,8 @@ impl Claims {
         is_held || is_claimed
     }
 
-    /// Held while a file is removed.
-    pub(super) async fn removing(&self) -> RwLockReadGuard<'_, ()> {
+    /// The caller holds the returned guard while it removes a file.
+    pub(super) async fn lock_for_removal(&self) -> RwLockReadGuard<'_, ()> {
         self.removals.read().await
     }
 }
@@ -216,9 +216,9 @@ mod tests {
     fn a_file_written_by_another_resource_is_owned_by_both() {
         let claims = Claims::default();
         claims.register("1", &mut holding(true));
-        assert_eq!(claims.written("2", "a"), [file(true).key()].into());
-        assert_eq!(claims.written("1", "a"), [].into());
-        assert_eq!(claims.written("2", "b"), [].into());
+        assert_eq!(claims.written_by_others("2", "a"), [file(true).key()].into());
+        assert_eq!(claims.written_by_others("1", "a"), [].into());
+        assert_eq!(claims.written_by_others("2", "b"), [].into());
         let mut second = holding(false);
         claims.register("2", &mut second);
         assert!(second.files[0].is_owned);

@@ -161,19 +161,19 @@ impl ArtifactError {
     /// The attribute to blame, if the error alone determines it. Credentials and trust settings are
     /// in the provider block, to which a resource's diagnostic cannot point, so the block that
     /// needs them is used.
-    fn place(&self) -> Option<Path> {
+    fn attribute(&self) -> Option<Path> {
         match self {
             Self::Factory(_) => Some(Config::FACTORY_URL.into()),
-            Self::Proxmox(_) | Self::NoProxmox => Some(storage()),
-            Self::Builder(error) => Some(builder_place(error)),
+            Self::Proxmox(_) | Self::NoProxmox => Some(proxmox_attribute()),
+            Self::Builder(error) => Some(builder_attribute(error)),
             Self::Refused { place, .. } => place.map(Path::from),
             Self::Registry(_) | Self::Image(_) | Self::Wait(_) => None,
         }
     }
 
     /// The attribute to blame when `step` fails with this error.
-    pub(super) fn place_in(&self, desired: &Desired, step: &Step) -> Option<Path> {
-        let of_step = || Some(attribute_of_step(desired, step));
+    pub(super) fn attribute_for_step(&self, desired: &Desired, step: &Step) -> Option<Path> {
+        let step_attribute = || Some(attribute_of_step(desired, step));
         match self {
             Self::Factory(error) if error.is_configuration_error() => {
                 Some(Path::from(match step {
@@ -189,33 +189,33 @@ impl ArtifactError {
             Self::Factory(factory::Error::Write { .. }) => None,
             Self::Factory(_)
             | Self::Refused { place: None, .. }
-            | Self::Image(cache::Error::Local { .. }) => of_step(),
+            | Self::Image(cache::Error::Local { .. }) => step_attribute(),
             Self::Proxmox(error) => match error.kind() {
                 proxmox::ErrorKind::Name { .. } | proxmox::ErrorKind::Exists { .. } => {
                     Some(Common::FILE_NAME.into())
                 }
                 proxmox::ErrorKind::Source { .. } => None,
-                _ => of_step(),
+                _ => step_attribute(),
             },
-            Self::Registry(error) => Some(registry_place(error, desired, step)),
+            Self::Registry(error) => Some(registry_attribute(error, desired, step)),
             Self::Image(cache::Error::Checksum { .. }) => match desired.source {
                 Source::Copy(_) => Some(CopyConfig::SOURCE.into()),
                 _ => Some(Config::TALOS_VERSION.into()),
             },
-            _ => self.place(),
+            _ => self.attribute(),
         }
     }
 }
 
 /// The attribute for errors that concern the whole Proxmox cluster. Core cannot resolve the source
 /// line of a block, so this is the first block's `storage`.
-pub(super) fn storage() -> Path {
+pub(super) fn proxmox_attribute() -> Path {
     ProxmoxConfig::path(0, ProxmoxConfig::STORAGE)
 }
 
 /// The attribute that names the failing registry or tag. When an installer is copied, that registry
 /// may be the factory's.
-fn registry_place(error: &registry::Error, desired: &Desired, step: &Step) -> Path {
+fn registry_attribute(error: &registry::Error, desired: &Desired, step: &Step) -> Path {
     use registry::Error;
     if let (Source::Factory { url, .. }, Some(host)) = (&desired.source, error.host())
         && url.host() == host
@@ -231,8 +231,8 @@ fn registry_place(error: &registry::Error, desired: &Desired, step: &Step) -> Pa
     Config::INSTALLER.member(member)
 }
 
-/// `builder.host` for a problem with the host, and `builder.imager` for a failed build.
-fn builder_place(error: &HostError) -> Path {
+/// Returns `builder.host` if the host itself failed, and `builder.imager` if the build failed.
+fn builder_attribute(error: &HostError) -> Path {
     let is_host = match error {
         HostError::Connect { .. } => true,
         HostError::Call { source, .. } => {
@@ -251,10 +251,10 @@ impl ToDiagnostic for ArtifactError {
 
     fn diagnostic(&self, summary: impl Into<String>) -> Diagnostic {
         if let Self::Builder(error) = self {
-            return error.diagnostic(summary).at(builder_place(error));
+            return error.diagnostic(summary).at(builder_attribute(error));
         }
         Diagnostic::error(summary, sentence(&self.line()))
-            .at(self.place().unwrap_or_default())
+            .at(self.attribute().unwrap_or_default())
             .with_hint(sentence(&self.hint()))
     }
 }
@@ -341,7 +341,7 @@ mod tests {
             (status(StatusCode::NOT_FOUND), &fetch, "talos_version"),
             (checksum(), &fetch, "talos_version"),
         ] {
-            let place = fault.place_in(&desired, step);
+            let place = fault.attribute_for_step(&desired, step);
             let place = place.map(|place| place.to_string());
             assert_eq!(place.as_deref(), Some(expected), "{fault} in {step}");
         }

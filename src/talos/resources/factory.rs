@@ -165,7 +165,7 @@ impl Output {
         }
     }
 
-    async fn take(&mut self, chunk: &[u8], url: &str) -> Result<(), Error> {
+    async fn write(&mut self, chunk: &[u8], url: &str) -> Result<(), Error> {
         match self {
             Self::File { file, path, digest, size_bytes } => {
                 digest.update(chunk);
@@ -267,15 +267,15 @@ impl Factory {
 
     /// Names of the official extensions for a Talos version.
     pub(crate) async fn extensions(&self, version: &str) -> Result<Vec<String>, Error> {
-        self.official("extensions", version).await
+        self.official_names("extensions", version).await
     }
 
     /// Names of the official overlays for a Talos version.
     pub(crate) async fn overlays(&self, version: &str) -> Result<Vec<String>, Error> {
-        self.official("overlays", version).await
+        self.official_names("overlays", version).await
     }
 
-    async fn official(&self, what: &str, version: &str) -> Result<Vec<String>, Error> {
+    async fn official_names(&self, what: &str, version: &str) -> Result<Vec<String>, Error> {
         let path = format!("/version/{version}/{what}/official");
         let (url, response) = self.request(Method::GET, &path, None).await?;
         let found: Vec<Named> = json(&url, response).await?;
@@ -323,7 +323,7 @@ impl Factory {
             .map_err(|source| Error::Send { url: url.clone(), source: source.without_url() })?
         {
             size_bytes += chunk.len() as u64;
-            output.take(&chunk, &url).await?;
+            output.write(&chunk, &url).await?;
             progress.at(size_bytes, expected);
         }
         match expected {
@@ -368,7 +368,7 @@ impl Factory {
         limit: Option<Duration>,
     ) -> Result<(String, Response), Error> {
         let url = format!("{}{path}", self.settings.url.as_str());
-        let mut request = self.login(self.client.request(method, &url));
+        let mut request = self.with_credentials(self.client.request(method, &url));
         if let Some(body) = body {
             request = request.body(body.to_owned());
         }
@@ -389,7 +389,7 @@ impl Factory {
         Err(Error::Status { url, status, message })
     }
 
-    fn login(&self, request: RequestBuilder) -> RequestBuilder {
+    fn with_credentials(&self, request: RequestBuilder) -> RequestBuilder {
         match &self.settings.credentials {
             None => request,
             Some(Credentials::Basic { user, password }) => {

@@ -15,7 +15,7 @@ use super::{
     error::ArtifactError,
     factory::Factory,
     local_file,
-    publish::{CONTENT, content_of},
+    publish::{CONTENT_ANNOTATION, content_of},
 };
 use crate::{context::Context, services::Services};
 
@@ -47,22 +47,28 @@ pub(super) async fn all(
     before: &Observed,
     depth: Depth,
 ) -> Observed {
-    let mut observed = once(context, desired, before, depth).await;
+    let mut observed = observe_once(context, desired, before, depth).await;
     if let Some(bytes) = observed.bytes(desired) {
         let storages = observed.storages.iter_mut();
         let waits = storages.flat_map(|(storage, nodes)| {
             nodes.iter_mut().map(move |(node, fact)| {
-                settle(&context.services, desired, (storage, node), bytes.size_bytes, fact)
+                wait_for_final_size(
+                    &context.services,
+                    desired,
+                    (storage, node),
+                    bytes.size_bytes,
+                    fact,
+                )
             })
         });
-        // A file that is still smaller afterwards is judged as it was observed.
+        // If the wait times out, the planner uses the size that was first observed.
         let _ = tokio::time::timeout(depth.copy_timeout(), join_all(waits)).await;
     }
     observed
 }
 
 /// Replaces the size of an image file that another upload is still writing with its final size.
-async fn settle(
+async fn wait_for_final_size(
     services: &Services,
     desired: &Desired,
     (storage, node): (&str, &str),
@@ -93,7 +99,12 @@ pub(super) fn proxmox_content(kind: ContentKind) -> proxmox::ContentKind {
     kind.as_str().parse().expect("both types use Proxmox's names")
 }
 
-async fn once(context: &Context, desired: &Desired, before: &Observed, depth: Depth) -> Observed {
+async fn observe_once(
+    context: &Context,
+    desired: &Desired,
+    before: &Observed,
+    depth: Depth,
+) -> Observed {
     let services = &context.services;
     let tags = planner_artifact::tags(desired);
     let (
@@ -175,7 +186,7 @@ async fn schematics(services: &Services, desired: &Desired) -> BTreeMap<String, 
         let factory = Factory::new(&services.factory_at(Some(url)))?;
         Ok(factory.has_schematic(id.as_str()).await?)
     };
-    BTreeMap::from([(planner_artifact::schematic_at(url, id), try_observe(known).await)])
+    BTreeMap::from([(planner_artifact::schematic_key(url, id), try_observe(known).await)])
 }
 
 /// Identifies the Proxmox cluster, if any file is configured or recorded on it.
@@ -205,7 +216,7 @@ async fn storages(
     let refused = Mutex::new(None);
     let queries = planner_artifact::queries(desired, before);
     let actual = queries.into_iter().map(|query| async {
-        let mut hidden = None;
+        let mut missing_for_read = None;
         let actual = async {
             let actual = storage(services, &query).await;
             let actual = actual.and_then(|actual| absent_as_outage(before, &query, actual));
@@ -214,14 +225,14 @@ async fn storages(
                     let mut refused = refused.lock().expect("no holder panics");
                     refused.get_or_insert(reason);
                 }
-                hidden = fault.missing_privileges();
+                missing_for_read = fault.missing_privileges();
             }
             actual
         };
         let fact = try_observe(actual).await;
         let missing_here = match fact.known() {
             Some(actual) => missing_privileges(services, desired, before, &query, actual).await,
-            None => hidden,
+            None => missing_for_read,
         };
         (query.storage, query.node, fact, missing_here)
     });
@@ -384,7 +395,8 @@ async fn tag(
         ObservedTag { digest: manifest.digest().to_string(), ..ObservedTag::default() };
     if let registry::Body::Image(body) = &manifest.body {
         actual.content = content_of(&body.annotations);
-        let is_artifact = body.annotations.contains_key(CONTENT) && body.layers.len() == 1;
+        let is_artifact =
+            body.annotations.contains_key(CONTENT_ANNOTATION) && body.layers.len() == 1;
         if is_artifact && let Some(file) = body.layers.first() {
             actual.sha256 = Some(file.digest.hex());
             actual.size_bytes = Some(file.size);

@@ -16,7 +16,7 @@ pub(crate) trait ResourceType: Model {
 
     /// Whether this state was imported and not applied yet. Every applied state has a Talos
     /// version.
-    fn is_unapplied(&self) -> bool;
+    fn is_imported_only(&self) -> bool;
 
     /// Sets the outputs that depend on the resource type, after the others.
     fn set_own_outputs(&mut self, desired: &Desired, observed: &Observed);
@@ -52,7 +52,7 @@ impl ResourceType for Config {
         Desired::read(self, inputs, diagnostics)
     }
 
-    fn is_unapplied(&self) -> bool {
+    fn is_imported_only(&self) -> bool {
         self.talos_version.is_null()
     }
 
@@ -111,7 +111,7 @@ impl ResourceType for CopyConfig {
         Desired::read_copy(self, diagnostics)
     }
 
-    fn is_unapplied(&self) -> bool {
+    fn is_imported_only(&self) -> bool {
         self.talos_version.is_null()
     }
 

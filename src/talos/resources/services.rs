@@ -70,7 +70,7 @@ fn with_factory(mut settings: registry::Settings, factory: &Settings) -> registr
 }
 
 /// A string attribute, or else an environment variable.
-fn given(attribute: &Attr<String>, variable: &str) -> Option<String> {
+fn attribute_or_env(attribute: &Attr<String>, variable: &str) -> Option<String> {
     attribute.cloned().or_else(|| env::var(variable).ok()).filter(|text| !text.is_empty())
 }
 
@@ -84,7 +84,7 @@ fn report_invalid(
 }
 
 /// Reads the PEM file that an attribute names.
-fn file(
+fn read_pem_file(
     path: &Attr<String>,
     place: AttributeName,
     name: AttributeName,
@@ -107,7 +107,7 @@ fn read_proxmox(
     let place = TalosConfig::PROXMOX;
     let block = configured.or_default();
     let trimmed = |text: String| word(&text).to_owned();
-    let endpoint = given(&block.endpoint, "PROXMOX_VE_ENDPOINT").map(trimmed);
+    let endpoint = attribute_or_env(&block.endpoint, "PROXMOX_VE_ENDPOINT").map(trimmed);
     if configured.is_null() && endpoint.is_none() {
         return None;
     }
@@ -117,9 +117,9 @@ fn read_proxmox(
         report_invalid(place, ProxmoxBlock::ENDPOINT, detail.to_owned(), diagnostics);
         return None;
     };
-    let token = given(&block.api_token, "PROXMOX_VE_API_TOKEN").map(trimmed);
-    let user = given(&block.username, "PROXMOX_VE_USERNAME").map(trimmed);
-    let password = given(&block.password, "PROXMOX_VE_PASSWORD");
+    let token = attribute_or_env(&block.api_token, "PROXMOX_VE_API_TOKEN").map(trimmed);
+    let user = attribute_or_env(&block.username, "PROXMOX_VE_USERNAME").map(trimmed);
+    let password = attribute_or_env(&block.password, "PROXMOX_VE_PASSWORD");
     let credentials = match (token, user, password) {
         (Some(token), _, _) => proxmox::Credentials::Token(host::Secret::new(token)),
         (None, Some(user), Some(password)) => {
@@ -174,7 +174,7 @@ fn trust(block: &ProxmoxBlock, diagnostics: &mut Diagnostics) -> Trust {
             ),
         }
     }
-    let ca = file(&block.ca_file, place, ProxmoxBlock::CA_FILE, diagnostics);
+    let ca = read_pem_file(&block.ca_file, place, ProxmoxBlock::CA_FILE, diagnostics);
     match (block.insecure.is_true(), fingerprints, ca) {
         (true, _, _) => Trust::Insecure,
         (_, fingerprints, _) if !fingerprints.is_empty() => Trust::Fingerprints(fingerprints),
@@ -209,7 +209,7 @@ fn read_factory(block: &FactoryBlock, diagnostics: &mut Diagnostics) -> Settings
     Settings {
         url,
         credentials,
-        ca: file(&block.ca_file, place, FactoryBlock::CA_FILE, diagnostics),
+        ca: read_pem_file(&block.ca_file, place, FactoryBlock::CA_FILE, diagnostics),
     }
 }
 
@@ -221,7 +221,7 @@ fn read_registry(block: &RegistryBlock, diagnostics: &mut Diagnostics) -> regist
     };
     registry::Settings {
         insecure: block.insecure.to_vec(),
-        ca_pem: file(&block.ca_file, place, RegistryBlock::CA_FILE, diagnostics)
+        ca_pem: read_pem_file(&block.ca_file, place, RegistryBlock::CA_FILE, diagnostics)
             .map(String::into_bytes),
         keychain,
         // A factory builds an installer image on demand.

@@ -27,8 +27,8 @@ pub(super) fn set_planned(
     if pushes {
         mark_digest_unknown(state);
     }
-    // A rebuild has other bytes than the recorded build, and no registry decides which of the two
-    // counts.
+    // A rebuild produces different bytes than the recorded build. Without an artifact repository,
+    // the new build replaces the recorded one, so its checksum is unknown until apply.
     let builds_image = |step: &Step| {
         matches!(
             step, Step::Build { output, .. } if *output != ImagerOutput::Installer

@@ -17,7 +17,7 @@ pub(super) fn obsolete_files(desired: &Desired, observed: &Observed, found: &mut
     for file in &observed.recorded.files {
         let is_kept = desired.keep_previous && desired.is_superseded(file);
         if !desired.includes(file) && file.is_owned && !is_kept {
-            found.extend(remove(observed, file).map(Finding::step));
+            found.extend(removal_step(observed, file).map(Finding::step));
             found.extend(modified_file(observed, file).map(|detail| Finding {
                 warning: Some(diagnostic(false, Common::PROXMOX, MODIFIED_FILE, detail)),
                 ..Finding::default()
@@ -53,10 +53,10 @@ pub(crate) fn modified_file(observed: &Observed, file: &RecordedFile) -> Option<
 
 /// The step that removes an owned file. `None` if the file is missing or was overwritten, or if its
 /// storage is unreachable.
-pub(crate) fn remove(observed: &Observed, file: &RecordedFile) -> Option<Step> {
+pub(crate) fn removal_step(observed: &Observed, file: &RecordedFile) -> Option<Step> {
     let nodes = observed.storages.get(&file.storage);
     let actual = |node: &str| nodes.and_then(|nodes| nodes.get(node));
-    let through = if file.is_shared {
+    let request_node = if file.is_shared {
         let answers = nodes.into_iter().flatten();
         answers
             .filter(|(_, fact)| fact.known().is_some_and(|actual| actual.is_shared))
@@ -66,16 +66,16 @@ pub(crate) fn remove(observed: &Observed, file: &RecordedFile) -> Option<Step> {
     } else {
         &file.node
     };
-    let is_there = match actual(through) {
+    let exists = match actual(request_node) {
         Some(Fact::Known(storage)) => {
             storage.files.get(&file.volume) == Some(&file.bytes.size_bytes)
         }
         Some(Fact::Unknown(_)) => false,
         None => true,
     };
-    is_there.then(|| Step::RemoveFile {
+    exists.then(|| Step::RemoveFile {
         storage: file.storage.clone(),
-        node: through.to_owned(),
+        node: request_node.to_owned(),
         volume: file.volume.clone(),
         is_shared: file.is_shared,
     })

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use planning::fact::Fact;
 
-use super::{Finding, diagnostic, other_build};
+use super::{Finding, describe_other_build, diagnostic};
 use crate::{
     config::{Common, ProxmoxConfig},
     desired::{Desired, StorageTarget, Transfer},
@@ -49,8 +49,8 @@ pub(super) fn files(
         let others = target.nodes.iter().filter(|node| *node != first);
         let nodes = std::iter::once(first).chain(others).cloned().collect();
         let at = place(nodes, true);
-        found.extend(file(desired, observed, index, target, &at, actual));
-        let known = recorded(desired, observed, &target.storage, first);
+        found.extend(compare_file(desired, observed, index, target, &at, actual));
+        let known = recorded_file(desired, observed, &target.storage, first);
         let known = known.filter(|file| is_current(desired, observed, file));
         let mut unreachable = Unreachable::default();
         for node in &target.nodes {
@@ -69,10 +69,10 @@ pub(super) fn files(
         match facts(node) {
             Some(Fact::Known(actual)) => {
                 let at = place(vec![node.clone()], false);
-                found.extend(file(desired, observed, index, target, &at, actual));
+                found.extend(compare_file(desired, observed, index, target, &at, actual));
             }
             Some(Fact::Unknown(reason)) => {
-                let has_image = recorded(desired, observed, &target.storage, node)
+                let has_image = recorded_file(desired, observed, &target.storage, node)
                     .is_some_and(|file| is_current(desired, observed, file));
                 // A missing privilege is not an outage, so waiting would not help.
                 match observed.missing_privileges(&target.storage, node) {
@@ -86,11 +86,13 @@ pub(super) fn files(
         }
     }
     found.extend(unreachable.findings(index, target));
-    found.extend(from_record(desired, observed, target, unobserved, |nodes| place(nodes, false)));
+    found.extend(plan_from_record(desired, observed, target, unobserved, |nodes| {
+        place(nodes, false)
+    }));
 }
 
 /// Plans for the nodes that were not observed, by trusting the record.
-fn from_record(
+fn plan_from_record(
     desired: &Desired,
     observed: &Observed,
     target: &StorageTarget,
@@ -98,11 +100,11 @@ fn from_record(
     place: impl Fn(Vec<String>) -> FilePlace,
 ) -> Option<Finding> {
     unobserved.retain(|node| {
-        recorded(desired, observed, &target.storage, node)
+        recorded_file(desired, observed, &target.storage, node)
             .is_none_or(|file| !is_current(desired, observed, file))
     });
     let first = unobserved.first()?;
-    let other = recorded(desired, observed, &target.storage, first);
+    let other = recorded_file(desired, observed, &target.storage, first);
     if let Some(other) = other
         && !desired.overwrite
         && !(other.is_owned && other.content == desired.content())
@@ -110,7 +112,7 @@ fn from_record(
         return Some(name_conflict(desired, target, &other.node));
     }
     let replaces = other.is_some();
-    Some(Finding::step(transfer(target, place(unobserved), replaces)))
+    Some(Finding::step(transfer_step(target, place(unobserved), replaces)))
 }
 
 /// Whether a recorded file has the desired content and the same checksum as the other destinations.
@@ -189,7 +191,7 @@ fn not_found(index: usize, target: &StorageTarget, node: &str, absent: Absent) -
     }
 }
 
-fn recorded<'a>(
+fn recorded_file<'a>(
     desired: &Desired,
     observed: &'a Observed,
     storage: &str,
@@ -198,7 +200,7 @@ fn recorded<'a>(
     observed.recorded.file(storage, node, &desired.volume())
 }
 
-fn transfer(target: &StorageTarget, place: FilePlace, replaces: bool) -> Step {
+fn transfer_step(target: &StorageTarget, place: FilePlace, replaces: bool) -> Step {
     match target.transfer {
         Transfer::Upload => Step::Upload { place, replaces },
         Transfer::Download => Step::DownloadByNode { place, replaces },
@@ -220,7 +222,7 @@ fn name_conflict(desired: &Desired, target: &StorageTarget, node: &str) -> Findi
 }
 
 /// Compares one file, on a node-local or shared storage, with the desired image.
-fn file(
+fn compare_file(
     desired: &Desired,
     observed: &Observed,
     index: usize,
@@ -231,12 +233,12 @@ fn file(
     let node = &place.nodes[0];
     let volid = place.volid();
     let label = if place.is_shared { format!("{} (shared)", place.storage) } else { node.clone() };
-    let recorded = recorded(desired, observed, &place.storage, node);
+    let recorded = recorded_file(desired, observed, &place.storage, node);
     let same = recorded.filter(|file| file.content == desired.content());
     let size = actual.files.get(&place.volume).copied();
     let write = |replaces| {
         check_writable(desired, observed, index, target, place, actual)
-            .unwrap_or_else(|| Finding::step(transfer(target, place.clone(), replaces)))
+            .unwrap_or_else(|| Finding::step(transfer_step(target, place.clone(), replaces)))
     };
     // An adopted file is replaced only with `overwrite`.
     let replace = |is_owned| {
@@ -251,8 +253,11 @@ fn file(
             if is_current(desired, observed, same) {
                 return None;
             }
-            let sentence =
-                other_build(&format!("{label}: {volid}"), &same.bytes, place.bytes.as_ref());
+            let sentence = describe_other_build(
+                &format!("{label}: {volid}"),
+                &same.bytes,
+                place.bytes.as_ref(),
+            );
             Some(replace(same.is_owned).with_drift(sentence))
         }
         (Some(size), Some(same), _) => {
@@ -262,7 +267,7 @@ fn file(
         }
         (None, Some(_), _) => Some(write(false).with_drift(format!("{label}: {volid} is missing"))),
         (Some(_), None, _) if desired.overwrite => Some(write(true)),
-        // This resource recorded the file with earlier content.
+        // This resource recorded a file of this name with different content.
         (Some(_), None, Some(_)) => Some(name_conflict(desired, target, node)),
         (Some(size), None, None) if observed.unfinished_uploads.contains(&place.key()) => Some(
             adopt_interrupted(observed.bytes(desired).as_ref(), place, size)
@@ -290,7 +295,7 @@ fn unmanaged(
 ) -> Finding {
     if target.transfer == Transfer::Download {
         // Proxmox verifies the existing file against the checksum and fails on a mismatch.
-        return Finding::step(transfer(target, place.clone(), false));
+        return Finding::step(transfer_step(target, place.clone(), false));
     }
     let known = observed.bytes(desired);
     if known.as_ref().is_some_and(|bytes| bytes.size_bytes != size) {
@@ -315,7 +320,8 @@ fn unmanaged(
 }
 
 /// Storage types that cannot hold files (`content` in `plugindata` of pve-storage's plugins).
-const DISKS_ONLY: [&str; 7] = ["iscsi", "iscsidirect", "lvm", "lvmthin", "rbd", "zfs", "zfspool"];
+const DISK_ONLY_STORAGE_TYPES: [&str; 7] =
+    ["iscsi", "iscsidirect", "lvm", "lvmthin", "rbd", "zfs", "zfspool"];
 
 /// Checks the content types, privileges and free space that a write needs.
 fn check_writable(
@@ -338,7 +344,7 @@ fn check_writable(
                 place.storage,
                 actual.content.join(","),
                 desired.file_name,
-                if DISKS_ONLY.contains(&actual.kind.as_str()) {
+                if DISK_ONLY_STORAGE_TYPES.contains(&actual.kind.as_str()) {
                     format!(
                         "A storage of type {} holds only VM disks. Use a file-based storage \
                          (directory, NFS, CIFS, CephFS or Btrfs).",

@@ -32,7 +32,7 @@ pub(super) fn obtain_image(desired: &Desired, observed: &Observed, found: &mut V
     if !is_needed {
         return;
     }
-    match origin(desired, observed) {
+    match obtain_step(desired, observed) {
         Ok(step) => found.insert(0, Finding::step(step)),
         Err(waits) => {
             for finding in found.iter_mut() {
@@ -44,7 +44,7 @@ pub(super) fn obtain_image(desired: &Desired, observed: &Observed, found: &mut V
 }
 
 /// The step that obtains the image, or the outage that prevents it.
-fn origin(desired: &Desired, observed: &Observed) -> Result<Step, Wait> {
+fn obtain_step(desired: &Desired, observed: &Observed) -> Result<Step, Wait> {
     let fetch = |origin| Step::FetchImage { origin, keeps_bytes: desired.keeps_bytes() };
     if let Some(origin) = in_local_file(desired, observed) {
         return Ok(fetch(origin));

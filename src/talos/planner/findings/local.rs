@@ -2,7 +2,7 @@
 
 use planning::fact::Fact;
 
-use super::{Finding, diagnostic, other_build};
+use super::{Finding, describe_other_build, diagnostic};
 use crate::{
     config::{Common, CopyConfig},
     desired::{Desired, Source},
@@ -58,9 +58,9 @@ fn warning(summary: &str, detail: String) -> Finding {
     }
 }
 
-/// A state is shared between machines and the file is not. If a missing file always were drift,
-/// every CI runner would plan a download or a build. It is drift only where the file is the
-/// resource's whole purpose and needs no build.
+/// Handles a recorded file that this machine does not have. Several machines may share the state,
+/// but not the file, so treating it as drift would make every CI runner plan a download or a build.
+/// It counts as drift only if the file is the only destination and needs no build.
 fn missing(desired: &Desired, path: &str) -> Finding {
     let is_only_destination = desired.targets.is_empty() && desired.artifact.is_none();
     if is_only_destination && !matches!(desired.source, Source::Imager(_)) {
@@ -93,7 +93,7 @@ fn drift(
         return Some(format!("{path} has different content"));
     }
     let image = observed.bytes(desired)?;
-    (image.sha256 != bytes.sha256).then(|| other_build(path, bytes, Some(&image)))
+    (image.sha256 != bytes.sha256).then(|| describe_other_build(path, bytes, Some(&image)))
 }
 
 /// A file that this resource did not write is adopted if it is the image, and is never replaced or
@@ -128,7 +128,7 @@ fn unmanaged(
     }
 }
 
-/// Warns if a copy needs its source's local file and this machine does not have it. This is no
+/// Warns if a copy needs its source's local file and this machine does not have it. This is not an
 /// error, because the same apply may write the file first.
 pub(super) fn missing_source(
     desired: &Desired,

@@ -20,7 +20,7 @@ use super::{
 };
 
 pub use cleanup::{MODIFIED_FILE, forget_unreachable};
-pub(super) use cleanup::{modified_file, remove};
+pub(super) use cleanup::{modified_file, removal_step};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Finding {
@@ -89,7 +89,7 @@ impl From<Wait> for Finding {
 }
 
 /// Describes a destination that holds a different build than the other destinations.
-fn other_build(place: &str, has: &Bytes, expected: Option<&Bytes>) -> String {
+fn describe_other_build(place: &str, has: &Bytes, expected: Option<&Bytes>) -> String {
     let short = |bytes: &Bytes| bytes.sha256.get(..12).unwrap_or(&bytes.sha256).to_owned();
     format!(
         "{place} is a different build of the image (SHA-256 {}… instead of {}…)",

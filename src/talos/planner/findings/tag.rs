@@ -111,7 +111,7 @@ fn push(expected: &Installer, observed: &Observed, content: &str, replaces: bool
 
 /// Rejects a tag that holds a different build of the same image, because a pull would return
 /// different bytes.
-fn other_build(place: &Tagged, actual: &ObservedTag, bytes: Option<&Bytes>) -> Finding {
+fn other_build_error(place: &Tagged, actual: &ObservedTag, bytes: Option<&Bytes>) -> Finding {
     Finding::error(
         Config::ARTIFACT_REPOSITORY,
         "Tag points to a different build of the image",
@@ -202,7 +202,7 @@ fn compare_tag(
                 .zip(actual.sha256.as_ref())
                 .is_some_and(|(bytes, sha256)| bytes.sha256 != *sha256);
             if is_other_build {
-                return Some(other_build(place, actual, bytes));
+                return Some(other_build_error(place, actual, bytes));
             }
             Some(adopt(place, actual))
         }

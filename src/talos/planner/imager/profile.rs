@@ -5,10 +5,10 @@ use serde_json::{Map, Value, json};
 use super::{ImagerInputs, ImagerOutput};
 
 /// Prefix that marks an image reference as the path of an OCI image layout.
-pub(crate) const LAYOUT: &str = "oci:";
+pub(crate) const LAYOUT_PREFIX: &str = "oci:";
 
 /// The directory in the container below which layouts are mounted.
-const MOUNT: &str = "/layouts";
+const LAYOUT_MOUNT_DIRECTORY: &str = "/layouts";
 
 /// An OCI image layout on the build host.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,7 +21,7 @@ pub struct ImagerLayout {
 
 /// Explains why an `oci:` reference is invalid. `None` if it is valid or has no such prefix.
 pub(crate) fn layout_error(image: &str) -> Option<String> {
-    let path = image.strip_prefix(LAYOUT)?;
+    let path = image.strip_prefix(LAYOUT_PREFIX)?;
     let is_plain = path.starts_with('/')
         && !path.contains([':', ',', '\0'])
         && !path.split('/').any(|part| part == "..");
@@ -38,7 +38,7 @@ impl ImagerInputs {
         let images = self.named_images(output).into_iter();
         images
             .filter_map(|(name, image)| {
-                let path = image.strip_prefix(LAYOUT)?.to_owned();
+                let path = image.strip_prefix(LAYOUT_PREFIX)?.to_owned();
                 Some(ImagerLayout { name, path })
             })
             .collect()
@@ -66,8 +66,8 @@ impl ImagerInputs {
             .named_images(output)
             .into_iter()
             .map(|(name, image)| {
-                let asset = if image.starts_with(LAYOUT) {
-                    json!({"ociPath": format!("{MOUNT}/{name}")})
+                let asset = if image.starts_with(LAYOUT_PREFIX) {
+                    json!({"ociPath": format!("{LAYOUT_MOUNT_DIRECTORY}/{name}")})
                 } else {
                     json!({"imageRef": image})
                 };

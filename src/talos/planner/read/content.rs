@@ -97,7 +97,7 @@ pub(super) fn factory(
     }
     let schematic = match config.schematic.known() {
         Some(yaml) => raw_schematic(config, yaml, diagnostics),
-        None => written_schematic(config, diagnostics),
+        None => schematic_from_attributes(config, diagnostics),
     }?;
     let id =
         inputs.server_id.as_deref().and_then(SchematicId::parse).unwrap_or_else(|| schematic.id());
@@ -136,7 +136,7 @@ fn raw_schematic(config: &Config, yaml: &str, diagnostics: &mut Diagnostics) -> 
     }
 }
 
-fn written_schematic(config: &Config, diagnostics: &mut Diagnostics) -> Option<Schematic> {
+fn schematic_from_attributes(config: &Config, diagnostics: &mut Diagnostics) -> Option<Schematic> {
     let extensions = config.extensions.to_vec();
     for (index, name) in extensions.iter().enumerate() {
         if !extension::is_name(name) {

@@ -19,7 +19,7 @@ use crate::{
 
 impl Desired {
     /// Validates the configuration of a copy. Returns `None` if it is not known well enough, or if
-    /// `problems` has errors.
+    /// `diagnostics` has errors.
     pub fn read_copy(config: &CopyConfig, diagnostics: &mut Diagnostics) -> Option<Self> {
         // Attributes of the source that are unknown until its apply do not affect the desired
         // state.
@@ -76,7 +76,7 @@ impl Desired {
             keep_previous: common.keeps_previous(),
         };
         check_destinations(&desired, diagnostics);
-        members(&source, diagnostics);
+        check_source_attributes(&source, diagnostics);
         // The plan knows that the image will be in a registry before it knows the digest.
         let Handle { url, oci, path, .. } = &source;
         if url.known().is_none()
@@ -96,7 +96,7 @@ impl Desired {
 }
 
 /// Validates the remaining attributes of `source`, which the user may have written by hand.
-fn members(source: &Handle, diagnostics: &mut Diagnostics) {
+fn check_source_attributes(source: &Handle, diagnostics: &mut Diagnostics) {
     let mut wrong = |member: AttributeName, given: &str, fault: &str| {
         diagnostics.error(
             CopyConfig::SOURCE,

@@ -133,8 +133,8 @@ pub(super) fn targets(
         };
         targets.push(StorageTarget { storage, nodes: config.nodes.to_vec(), transfer });
     }
-    let is_new = |diagnostic: &model::Diagnostic| diagnostic.is_error();
-    (!diagnostics.0[before..].iter().any(is_new)).then_some(targets)
+    let has_new_errors = diagnostics.0[before..].iter().any(model::Diagnostic::is_error);
+    (!has_new_errors).then_some(targets)
 }
 
 /// Checks that the image can be delivered to every destination.

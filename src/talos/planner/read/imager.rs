@@ -105,7 +105,7 @@ fn check_images(config: &Config, builder: &BuilderConfig, diagnostics: &mut Diag
 
 /// Why the imager cannot read `image`, which is a reference or an OCI layout.
 fn input_error(image: &str) -> Option<String> {
-    if image.starts_with(imager::LAYOUT) {
+    if image.starts_with(imager::LAYOUT_PREFIX) {
         imager::layout_error(image)
     } else {
         reference::image_error(image)

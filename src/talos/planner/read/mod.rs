@@ -24,7 +24,7 @@ use planning::config::suggestion::nearest;
 
 impl Desired {
     /// Validates the configuration of an artifact. Returns `None` if it is not fully known, or if
-    /// `problems` has errors.
+    /// `diagnostics` has errors.
     pub fn read(
         config: &Config,
         inputs: &FactoryInputs,
@@ -57,7 +57,7 @@ impl Desired {
         let targets = targets(&common.proxmox, diagnostics);
         let variant = variant?;
         let format = format?;
-        let short = source.as_ref().map(short).unwrap_or_default();
+        let short = source.as_ref().map(short_id).unwrap_or_default();
         let file_name = file_name(common.file_name.as_deref(), format, diagnostics)
             .unwrap_or_else(|| variant.file_name(&short, format));
         let installer = match config.installer.known() {
@@ -127,7 +127,7 @@ fn format(text: &str, diagnostics: &mut Diagnostics) -> Option<Format> {
     one_of(Config::IMAGE_FORMAT, text, &words, diagnostics).and_then(Format::parse)
 }
 
-fn short(source: &Source) -> String {
+fn short_id(source: &Source) -> String {
     match source {
         Source::Factory { id, .. } => id.short().to_owned(),
         Source::Imager(inputs) => inputs.id()[..8].to_owned(),

@@ -155,7 +155,7 @@ impl<'a> Composer<'a> {
     }
 
     /// Rejects `\/`, which YAML 1.2 added for JSON compatibility and YAML 1.1 lacks.
-    fn escapes(&self, span: Span) -> Result<(), ParseError> {
+    fn check_escapes(&self, span: Span) -> Result<(), ParseError> {
         let source = &self.text[..span.end.index().min(self.text.len())];
         let mut source = source.iter().skip(span.start.index());
         while let Some(char) = source.next() {
@@ -215,12 +215,12 @@ impl<'a> Composer<'a> {
                 if style == ScalarStyle::Plain {
                     check_plain_start(&text, at)?;
                 } else if style == ScalarStyle::DoubleQuoted {
-                    self.escapes(span)?;
+                    self.check_escapes(span)?;
                 }
                 (anchor, NodeKind::Scalar { text, is_text })
             }
             Event::SequenceStart(anchor, tag) => {
-                untagged(tag.as_deref(), "seq", at)?;
+                check_collection_tag(tag.as_deref(), "seq", at)?;
                 let mut items = Vec::new();
                 loop {
                     let (event, span) = self.next()?;
@@ -232,7 +232,7 @@ impl<'a> Composer<'a> {
                 (anchor, NodeKind::List(items))
             }
             Event::MappingStart(anchor, tag) => {
-                untagged(tag.as_deref(), "map", at)?;
+                check_collection_tag(tag.as_deref(), "map", at)?;
                 let mut entries = Vec::new();
                 loop {
                     let (event, span) = self.next()?;
@@ -243,7 +243,7 @@ impl<'a> Composer<'a> {
                     let (event, span) = self.next()?;
                     entries.push((key, self.node(event, span, depth + 1)?));
                 }
-                (anchor, NodeKind::Map(merged(unique(entries)?)?))
+                (anchor, NodeKind::Map(expand_merge_keys(reject_duplicate_keys(entries)?)?))
             }
             _ => return Err(at.error_here("unexpected end of document")),
         };
@@ -275,7 +275,7 @@ fn is_string(tag: Option<&Tag>, at: Position) -> Result<bool, ParseError> {
     }
 }
 
-fn untagged(tag: Option<&Tag>, own: &str, at: Position) -> Result<(), ParseError> {
+fn check_collection_tag(tag: Option<&Tag>, own: &str, at: Position) -> Result<(), ParseError> {
     match tag {
         Some(tag) if !(tag.is_yaml_core_schema() && tag.suffix == own) => {
             Err(at.error_here(format!("the tag {tag} is not allowed in a schematic")))
@@ -285,7 +285,7 @@ fn untagged(tag: Option<&Tag>, own: &str, at: Position) -> Result<(), ParseError
 }
 
 /// Rejects duplicate keys.
-fn unique(entries: Vec<(Node, Node)>) -> Result<Vec<(Node, Node)>, ParseError> {
+fn reject_duplicate_keys(entries: Vec<(Node, Node)>) -> Result<Vec<(Node, Node)>, ParseError> {
     let mut actual: BTreeMap<&str, usize> = BTreeMap::new();
     for (key, _) in &entries {
         let NodeKind::Scalar { text, .. } = &key.kind else {
@@ -299,7 +299,7 @@ fn unique(entries: Vec<(Node, Node)>) -> Result<Vec<(Node, Node)>, ParseError> {
 }
 
 /// Expands `<<`. The mapping's own entries take precedence, then each merged mapping in order.
-fn merged(entries: Vec<(Node, Node)>) -> Result<Vec<(Node, Node)>, ParseError> {
+fn expand_merge_keys(entries: Vec<(Node, Node)>) -> Result<Vec<(Node, Node)>, ParseError> {
     let (merges, mut own): (Vec<_>, Vec<_>) =
         entries.into_iter().partition(|(key, _)| key.is_merge());
     let sources = merges.into_iter().flat_map(|(_, value)| match value.kind {

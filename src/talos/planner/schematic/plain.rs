@@ -166,7 +166,7 @@ fn timestamp(text: &str) -> Option<String> {
     let month = reader.digits(1, 2).filter(|month| (1..=12).contains(month))?;
     reader.literal("-")?;
     let day = reader.digits(1, 2)?;
-    if day == 0 || day > days(year, month) {
+    if day == 0 || day > days_in_month(year, month) {
         return None;
     }
     if reader.0.is_empty() {
@@ -193,7 +193,7 @@ fn timestamp(text: &str) -> Option<String> {
     })
 }
 
-fn days(year: u32, month: u32) -> u32 {
+fn days_in_month(year: u32, month: u32) -> u32 {
     let is_leap = year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
     match month {
         2 if is_leap => 29,

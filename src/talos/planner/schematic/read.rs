@@ -83,7 +83,7 @@ impl Reader {
                 let text = reader.text(value);
                 if !value.is_null() {
                     schematic.bootloader =
-                        reader.word(value, &text, &Bootloader::ALL, Bootloader::as_str);
+                        reader.enum_value(value, &text, &Bootloader::ALL, Bootloader::as_str);
                 }
             }
             "secureboot" => reader.secure_boot(value, schematic),
@@ -107,7 +107,7 @@ impl Reader {
                 ));
             } else if !value.is_null() {
                 schematic.enroll_keys =
-                    Some(reader.word(value, &text, &EnrollKeys::ALL, EnrollKeys::as_str));
+                    Some(reader.enum_value(value, &text, &EnrollKeys::ALL, EnrollKeys::as_str));
             }
         });
     }
@@ -136,7 +136,7 @@ impl Reader {
             return;
         }
         let NodeKind::Map(entries) = &node.kind else {
-            return self.mistyped(node, &format!("{what} must be a mapping"));
+            return self.report_wrong_type(node, &format!("{what} must be a mapping"));
         };
         for (key, value) in entries {
             let name = key_text(key);
@@ -166,7 +166,7 @@ impl Reader {
                 })
                 .collect(),
             _ => {
-                self.mistyped(node, "expected a list");
+                self.report_wrong_type(node, "expected a list");
                 Vec::new()
             }
         }
@@ -182,7 +182,7 @@ impl Reader {
             _ if node.is_null() => String::new(),
             NodeKind::Scalar { text, .. } => text.clone(),
             _ => {
-                self.mistyped(node, "expected a string");
+                self.report_wrong_type(node, "expected a string");
                 String::new()
             }
         }
@@ -200,7 +200,7 @@ impl Reader {
             }
         }
         if !node.is_null() {
-            self.mistyped(node, "expected true or false");
+            self.report_wrong_type(node, "expected true or false");
         }
         false
     }
@@ -219,11 +219,11 @@ impl Reader {
                 return number;
             }
         }
-        self.mistyped(node, &format!("expected an integer from 0 to {most}"));
+        self.report_wrong_type(node, &format!("expected an integer from 0 to {most}"));
         0
     }
 
-    fn word<T: Copy + Default>(
+    fn enum_value<T: Copy + Default>(
         &mut self,
         node: &Node,
         text: &str,
@@ -248,7 +248,7 @@ impl Reader {
             return Vec::new();
         }
         let NodeKind::Map(entries) = &node.kind else {
-            self.mistyped(node, "options must be a mapping");
+            self.report_wrong_type(node, "options must be a mapping");
             return Vec::new();
         };
         let mut options = Vec::new();
@@ -291,7 +291,7 @@ impl Reader {
         }
     }
 
-    fn mistyped(&mut self, node: &Node, expected: &str) {
+    fn report_wrong_type(&mut self, node: &Node, expected: &str) {
         let found = match &node.kind {
             NodeKind::Scalar { text, .. } => format!("\"{text}\""),
             NodeKind::List(_) => "a list".to_owned(),

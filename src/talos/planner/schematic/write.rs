@@ -11,7 +11,7 @@ use super::{
 /// Keys longer than this many bytes use the explicit `?` form.
 const MAX_SIMPLE_KEY_BYTES: usize = 128;
 
-const STEP: usize = 4;
+const INDENT_STEP: usize = 4;
 
 /// A value to serialize.
 #[derive(Clone, Debug, PartialEq)]
@@ -53,7 +53,7 @@ impl From<&Value> for Tree {
                 // float.
                 let mut sorted: Vec<&(Value, Value)> = Vec::new();
                 for entry in entries {
-                    let at = sorted.partition_point(|(key, _)| order(key, &entry.0).is_le());
+                    let at = sorted.partition_point(|(key, _)| key_order(key, &entry.0).is_le());
                     sorted.insert(at, entry);
                 }
                 let entries = sorted.into_iter();
@@ -64,14 +64,14 @@ impl From<&Value> for Tree {
 }
 
 /// Sorts numbers and booleans by value, then by kind, and strings in natural order (`sorter.go`).
-fn order(left: &Value, right: &Value) -> Ordering {
-    let by_kind = || kind(left).cmp(&kind(right));
+fn key_order(left: &Value, right: &Value) -> Ordering {
+    let by_kind = || go_reflect_kind(left).cmp(&go_reflect_kind(right));
     match (number(left), number(right)) {
         (Some(one), Some(other)) => {
             one.partial_cmp(&other).unwrap_or(Ordering::Equal).then_with(by_kind)
         }
         _ => match (left, right) {
-            (Value::Text(left), Value::Text(right)) => natural(left, right),
+            (Value::Text(left), Value::Text(right)) => natural_order(left, right),
             _ => by_kind(),
         },
     }
@@ -92,7 +92,7 @@ fn number(value: &Value) -> Option<f64> {
 }
 
 /// The value's `reflect.Kind` in Go.
-fn kind(value: &Value) -> u8 {
+fn go_reflect_kind(value: &Value) -> u8 {
     match value {
         Value::Bool(_) => 1,
         Value::Int(_) => 2,
@@ -107,7 +107,7 @@ fn kind(value: &Value) -> u8 {
 }
 
 /// Sorts `c2` before `c10`. A letter sorts after other characters, except directly after a digit.
-fn natural(left: &str, right: &str) -> Ordering {
+fn natural_order(left: &str, right: &str) -> Ordering {
     let left: Vec<char> = left.chars().collect();
     let right: Vec<char> = right.chars().collect();
     let mut after_digits = false;
@@ -132,8 +132,8 @@ fn natural(left: &str, right: &str) -> Ordering {
                         .rev()
                         .take_while(|char| is_digit(**char))
                         .any(|char| *char != '0');
-                let (one_number, one_end) = run(&left, at, within);
-                let (other_number, other_end) = run(&right, at, within);
+                let (one_number, one_end) = digit_run(&left, at, within);
+                let (other_number, other_end) = digit_run(&right, at, within);
                 one_number.cmp(&other_number).then(one_end.cmp(&other_end)).then(one.cmp(&other))
             }
         };
@@ -145,7 +145,7 @@ fn is_digit(char: char) -> bool {
     char.is_ascii_digit()
 }
 
-fn run(text: &[char], from: usize, within: bool) -> (i64, usize) {
+fn digit_run(text: &[char], from: usize, within: bool) -> (i64, usize) {
     let mut number = i64::from(within);
     let mut at = from;
     while let Some(digit) = text.get(at).and_then(|char| char.to_digit(10)) {
@@ -205,8 +205,8 @@ impl Writer {
         self.after_space = true;
     }
 
-    fn indicator(&mut self, text: &str, is_apart: bool, keeps_indent: bool) {
-        if is_apart && !self.after_space {
+    fn indicator(&mut self, text: &str, needs_space: bool, keeps_indent: bool) {
+        if needs_space && !self.after_space {
             self.put(' ');
         }
         for char in text.chars() {
@@ -218,7 +218,7 @@ impl Writer {
 
     /// Writes a node inside a collection that is indented to column `parent`.
     fn node(&mut self, tree: &Tree, parent: Option<usize>, in_list: bool) {
-        let indent = deeper(parent, in_list);
+        let indent = nested_indent(parent, in_list);
         match tree {
             Tree::Plain(text) => self.plain(text),
             Tree::Text(text) => self.scalar(text, indent, false),
@@ -247,7 +247,7 @@ impl Writer {
         match key {
             Tree::Text(text) if !is_simple_key(text) => {
                 self.indicator("?", true, true);
-                self.scalar(text, deeper(Some(indent), false), false);
+                self.scalar(text, nested_indent(Some(indent), false), false);
                 self.line(indent);
                 self.indicator(":", true, true);
             }
@@ -290,7 +290,7 @@ impl Writer {
                 self.indicator("|", true, false);
                 if text.starts_with(|char| char == ' ' || is_break(char)) {
                     // go-yaml writes the indentation step here, regardless of the depth.
-                    self.indicator(&STEP.to_string(), false, false);
+                    self.indicator(&INDENT_STEP.to_string(), false, false);
                 }
                 let mut ends = text.chars().rev();
                 if !ends.next().is_some_and(is_break) {
@@ -307,14 +307,14 @@ impl Writer {
 
     /// Writes the lines of a literal or single-quoted scalar, indenting each continuation line.
     fn lines(&mut self, text: &str, indent: usize, is_quoted: bool) {
-        let mut is_broken = !is_quoted;
+        let mut at_line_start = !is_quoted;
         for char in text.chars() {
             if is_break(char) {
                 self.break_line(char);
-                is_broken = true;
+                at_line_start = true;
                 continue;
             }
-            if is_broken {
+            if at_line_start {
                 self.line(indent);
             }
             if is_quoted && char == '\'' {
@@ -322,16 +322,18 @@ impl Writer {
             }
             self.put(char);
             self.at_indent = false;
-            is_broken = false;
+            at_line_start = false;
         }
     }
 
     fn escaped(&mut self, text: &str) {
         // After a leading byte order mark, go-yaml escapes every character.
-        let is_marked = text.starts_with('\u{feff}');
+        let starts_with_bom = text.starts_with('\u{feff}');
         for char in text.chars() {
-            let is_kept =
-                is_printable(char) && !is_break(char) && !is_marked && !matches!(char, '"' | '\\');
+            let is_kept = is_printable(char)
+                && !is_break(char)
+                && !starts_with_bom
+                && !matches!(char, '"' | '\\');
             if is_kept {
                 self.put(char);
                 continue;
@@ -370,12 +372,12 @@ impl Writer {
 }
 
 /// The column for the content of a collection that is indented to column `parent`.
-fn deeper(parent: Option<usize>, in_list: bool) -> usize {
+fn nested_indent(parent: Option<usize>, in_list: bool) -> usize {
     match parent {
-        None => STEP,
+        None => INDENT_STEP,
         // Directly after the "- ".
         Some(indent) if in_list => indent + 2,
-        Some(indent) => STEP * ((indent + STEP) / STEP),
+        Some(indent) => INDENT_STEP * ((indent + INDENT_STEP) / INDENT_STEP),
     }
 }
 
@@ -385,7 +387,7 @@ fn is_simple_key(text: &str) -> bool {
 
 /// The simplest style that round-trips `text`.
 fn style(text: &str, is_key: bool) -> Style {
-    let shape = Shape::of(text);
+    let allowed = AllowedStyles::of(text);
     let is_multiline = text.contains('\n');
     let expected = if is_multiline {
         let is_blank = text.chars().all(char::is_whitespace);
@@ -396,21 +398,21 @@ fn style(text: &str, is_key: bool) -> Style {
         Style::Double
     };
     match expected {
-        Style::Plain if shape.is_plain => Style::Plain,
-        Style::Plain if shape.is_single => Style::Single,
-        Style::Literal if shape.is_block && !is_key => Style::Literal,
+        Style::Plain if allowed.is_plain => Style::Plain,
+        Style::Plain if allowed.is_single => Style::Single,
+        Style::Literal if allowed.is_block && !is_key => Style::Literal,
         _ => Style::Double,
     }
 }
 
 /// The styles that can represent a string.
-struct Shape {
+struct AllowedStyles {
     is_plain: bool,
     is_single: bool,
     is_block: bool,
 }
 
-impl Shape {
+impl AllowedStyles {
     fn of(text: &str) -> Self {
         let chars: Vec<char> = text.chars().collect();
         let at = |index: usize| chars.get(index).copied();
@@ -440,16 +442,16 @@ impl Shape {
         let is_padded = at_ends(is_space) || at_ends(is_break);
         let break_space = has_pair(is_break, is_space);
         let space_break = has_pair(is_space, is_break);
-        let is_awkward = space_break || is_special;
+        let needs_double_quotes = space_break || is_special;
         Self {
             is_plain: !(is_padded
                 || has_break
                 || break_space
-                || is_awkward
+                || needs_double_quotes
                 || has_tab
                 || has_indicator),
-            is_single: !(break_space || is_awkward || has_tab),
-            is_block: !(text.ends_with(' ') || is_awkward),
+            is_single: !(break_space || needs_double_quotes || has_tab),
+            is_block: !(text.ends_with(' ') || needs_double_quotes),
         }
     }
 }

@@ -32,7 +32,7 @@ const CHUNK_BYTES: usize = 256 * 1024;
 #[derive(Debug, Default)]
 pub(crate) struct Meter {
     pub(crate) sent_bytes: AtomicU64,
-    fault: std::sync::Mutex<Option<io::Error>>,
+    read_error: std::sync::Mutex<Option<io::Error>>,
 }
 
 impl Meter {
@@ -41,8 +41,8 @@ impl Meter {
     }
 
     /// Takes the source's read error. The HTTP client reports only that the body failed.
-    pub(crate) fn fault(&self) -> Option<io::Error> {
-        lock_ignoring_poison(&self.fault).take()
+    pub(crate) fn take_read_error(&self) -> Option<io::Error> {
+        lock_ignoring_poison(&self.read_error).take()
     }
 }
 
@@ -53,11 +53,9 @@ pub(crate) struct FileBody {
     reader: Reader,
     /// The buffer for the next read.
     chunk: BytesMut,
-    /// The remaining bytes of the file.
-    rest: u64,
+    file_bytes_left: u64,
     tail: Option<Bytes>,
-    /// The remaining bytes of the whole form.
-    length: u64,
+    form_bytes_left: u64,
     meter: Arc<Meter>,
 }
 
@@ -88,15 +86,15 @@ impl FileBody {
         );
         let head = fields.map(field).concat() + &file;
         let tail = format!("\r\n--{boundary}--\r\n");
-        let length = head.len() as u64 + size_bytes + tail.len() as u64;
+        let form_bytes_left = head.len() as u64 + size_bytes + tail.len() as u64;
         Self {
             boundary,
             head: Some(head.into()),
             reader,
             chunk: BytesMut::new(),
-            rest: size_bytes,
+            file_bytes_left: size_bytes,
             tail: Some(tail.into()),
-            length,
+            form_bytes_left,
             meter,
         }
     }
@@ -107,7 +105,7 @@ impl FileBody {
 
     fn fail(&self, error: io::Error) -> io::Error {
         let copy = io::Error::new(error.kind(), error.to_string());
-        *lock_ignoring_poison(&self.meter.fault) = Some(error);
+        *lock_ignoring_poison(&self.meter.read_error) = Some(error);
         copy
     }
 }
@@ -122,12 +120,12 @@ impl Body for FileBody {
     ) -> Poll<Option<io::Result<Frame<Bytes>>>> {
         let this = &mut *self;
         if let Some(head) = this.head.take() {
-            this.length -= head.len() as u64;
+            this.form_bytes_left -= head.len() as u64;
             return Poll::Ready(Some(Ok(Frame::data(head))));
         }
-        if this.rest > 0 {
-            let expected =
-                usize::try_from(this.rest).map_or(CHUNK_BYTES, |rest| rest.min(CHUNK_BYTES));
+        if this.file_bytes_left > 0 {
+            let expected = usize::try_from(this.file_bytes_left)
+                .map_or(CHUNK_BYTES, |left| left.min(CHUNK_BYTES));
             this.chunk.resize(expected, 0);
             let mut filled = 0;
             // Combine small reads from a pipe, to amortise the cost of each TLS write.
@@ -140,7 +138,10 @@ impl Body for FileBody {
                         Ok(()) if buffer.filled().is_empty() => {
                             let error = io::Error::new(
                                 io::ErrorKind::UnexpectedEof,
-                                format!("it ends {} bytes early", this.rest - filled as u64),
+                                format!(
+                                    "it ends {} bytes early",
+                                    this.file_bytes_left - filled as u64
+                                ),
                             );
                             return Poll::Ready(Some(Err(this.fail(error))));
                         }
@@ -151,22 +152,22 @@ impl Body for FileBody {
             let mut chunk = std::mem::take(&mut this.chunk);
             chunk.truncate(filled);
             let count = filled as u64;
-            this.rest -= count;
-            this.length -= count;
+            this.file_bytes_left -= count;
+            this.form_bytes_left -= count;
             this.meter.sent_bytes.fetch_add(count, Ordering::Relaxed);
             return Poll::Ready(Some(Ok(Frame::data(chunk.freeze()))));
         }
         Poll::Ready(this.tail.take().map(|tail| {
-            this.length -= tail.len() as u64;
+            this.form_bytes_left -= tail.len() as u64;
             Ok(Frame::data(tail))
         }))
     }
 
     fn is_end_stream(&self) -> bool {
-        self.length == 0
+        self.form_bytes_left == 0
     }
 
     fn size_hint(&self) -> SizeHint {
-        SizeHint::with_exact(self.length)
+        SizeHint::with_exact(self.form_bytes_left)
     }
 }

@@ -48,7 +48,7 @@ pub(crate) struct Endpoint {
 
 /// pveproxy closes a connection that was idle for 5 s (pve-http-server,
 /// `src/PVE/APIServer/AnyEvent.pm`).
-const IDLE: Duration = Duration::from_secs(3);
+const POOL_IDLE_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Client {
     /// Creates a client without connecting.
@@ -270,7 +270,7 @@ impl Endpoint {
             let mut builder = dns::client_builder()
                 .http1_only()
                 .connect_timeout(settings.connect_timeout)
-                .pool_idle_timeout(IDLE)
+                .pool_idle_timeout(POOL_IDLE_TIMEOUT)
                 .pool_max_idle_per_host(idle)
                 .redirect(redirect::Policy::none())
                 .user_agent(&settings.user_agent)

@@ -102,7 +102,7 @@ fn is_no_space(message: &str) -> bool {
         .any(|words| message.contains(words))
 }
 
-/// `checksum mismatch: got 'A' != expect 'B'`.
+/// Parses the message `checksum mismatch: got 'A' != expect 'B'` into `A` and `B`.
 fn checksum(message: &str) -> Option<(String, String)> {
     let rest = message.split_once("checksum mismatch: got '")?.1;
     let (got, rest) = rest.split_once("' != expect '")?;
@@ -118,6 +118,7 @@ fn storage_unavailable(message: &str, subject: Subject<'_>) -> ErrorKind {
     }
 }
 
+/// Parses a message such as
 /// `Permission check failed (/storage/x, Datastore.Audit|Datastore.AllocateSpace)`.
 fn forbidden(message: &str) -> ErrorKind {
     let named = message

@@ -10,7 +10,7 @@ use crate::{Credentials, ErrorKind, Secret, Setting, encode};
 
 /// When a ticket is renewed. Tickets are valid for two hours (`pveum.adoc`), which leaves a margin
 /// for long requests.
-const TICKET_AGE: Duration = Duration::from_mins(90);
+const TICKET_RENEWAL_AGE: Duration = Duration::from_mins(90);
 
 const CSRF: HeaderName = HeaderName::from_static("csrfpreventiontoken");
 
@@ -66,11 +66,11 @@ pub(crate) struct TicketAnswer {
 #[derive(Debug)]
 pub(crate) struct Login {
     credentials: Credentials,
-    held: Mutex<Held>,
+    cache: Mutex<TicketCache>,
 }
 
 #[derive(Debug, Default)]
-struct Held {
+struct TicketCache {
     serial: u64,
     auth: Option<(Auth, Instant)>,
 }
@@ -80,7 +80,7 @@ impl Login {
         if let Credentials::Token(token) = &credentials {
             check_token(token)?;
         }
-        Ok(Self { credentials, held: Mutex::default() })
+        Ok(Self { credentials, cache: Mutex::default() })
     }
 
     /// Returns valid authentication other than `refused`. `obtain` requests a ticket with the
@@ -101,10 +101,10 @@ impl Login {
             }
             Credentials::UserPassword { user, password } => (user, password),
         };
-        let mut held = self.held.lock().await;
+        let mut cache = self.cache.lock().await;
         let refused = refused.and_then(serial);
-        if let Some((auth, obtained)) = &held.auth
-            && obtained.elapsed() < TICKET_AGE
+        if let Some((auth, obtained)) = &cache.auth
+            && obtained.elapsed() < TICKET_RENEWAL_AGE
             && serial(auth) != refused
         {
             return Ok(auth.clone());
@@ -114,14 +114,14 @@ impl Login {
         if answer.needs_second_factor != 0 {
             return Err(ErrorKind::SecondFactor.into());
         }
-        held.serial += 1;
+        cache.serial += 1;
         let ticket = Secret::new(encode::percent(&answer.ticket));
         let auth = Auth::Ticket {
-            serial: held.serial,
+            serial: cache.serial,
             cookie: sensitive(&format!("PVEAuthCookie={}", ticket.expose()))?,
             csrf: sensitive(answer.csrf.as_deref().unwrap_or(""))?,
         };
-        held.auth = Some((auth.clone(), Instant::now()));
+        cache.auth = Some((auth.clone(), Instant::now()));
         Ok(auth)
     }
 }

@@ -64,8 +64,9 @@ impl Client {
     /// written. Proxmox copies an upload in place, so the storage lists the part that exists so
     /// far. The caller limits the time.
     ///
-    /// A copy task does not name its file, so any running one counts. A user sees those of others
-    /// only with `Sys.Audit`, and the list may be unavailable, so a file that grows counts too.
+    /// A copy task does not name its file, so any running copy task may be writing it. A user needs
+    /// `Sys.Audit` to see the tasks of other users, and the task list may be unavailable, so the
+    /// wait also continues while the file grows.
     pub async fn find_settled(
         &self,
         node: &str,
@@ -77,7 +78,8 @@ impl Client {
         let mut delays = self.settings().pace.delays();
         let mut found = self.find(node, storage, content, file_name).await?;
         while found.as_ref().is_some_and(|volume| volume.size_bytes < size_bytes) {
-            // Before the second listing, so that a copy cannot finish unnoticed between the two.
+            // The tasks are listed before the files, so that a copy cannot finish unnoticed between
+            // the two requests.
             let tasks = self.running_tasks("imgcopy").await.unwrap_or_default();
             delays.wait().await;
             let again = self.find(node, storage, content, file_name).await?;

@@ -14,8 +14,8 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`Kind::Forbidden`](crate::Kind::Forbidden) without `Datastore.Allocate`. Other errors if
-    /// the listing or the delete task fails.
+    /// [`ErrorKind::Forbidden`](crate::ErrorKind::Forbidden) without `Datastore.Allocate`. Other
+    /// errors if the listing or the delete task fails.
     pub async fn delete(
         &self,
         node: &str,

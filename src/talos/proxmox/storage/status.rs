@@ -131,7 +131,7 @@ pub(crate) fn size<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D:
     Ok(match Value::deserialize(deserializer)? {
         Value::Null => 0,
         Value::Number(number) => {
-            number.as_u64().unwrap_or_else(|| whole(number.as_f64().unwrap_or(0.0)))
+            number.as_u64().unwrap_or_else(|| truncate_to_u64(number.as_f64().unwrap_or(0.0)))
         }
         Value::String(text) => text.parse().map_err(de::Error::custom)?,
         other => return Err(de::Error::custom(format!("{other} is not a size"))),
@@ -143,7 +143,7 @@ pub(crate) fn size<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D:
     clippy::cast_sign_loss,
     reason = "a size is positive, and no disk has 2^53 bytes"
 )]
-fn whole(number: f64) -> u64 {
+fn truncate_to_u64(number: f64) -> u64 {
     number.max(0.0) as u64
 }
 

@@ -35,6 +35,7 @@ struct Line {
     t: String,
 }
 
+/// An entry of the cluster's task list.
 #[derive(Deserialize)]
 struct Listed {
     upid: Upid,
@@ -48,8 +49,8 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::Task`] with the end of the log, [`ErrorKind::Deadline`], or [`ErrorKind::NotFound`] if Proxmox
-    /// lost the task.
+    /// [`ErrorKind::Task`] with the end of the log, [`ErrorKind::Deadline`], or
+    /// [`ErrorKind::NotFound`] if Proxmox lost the task.
     pub async fn follow(&self, upid: &Upid, deadline: Instant) -> Result<Finished, Error> {
         self.follow_with(upid, deadline, |_| {}).await
     }
@@ -77,7 +78,7 @@ impl Client {
         loop {
             match self.task_status(upid).await {
                 Ok(status) if status.status != "running" => {
-                    return self.ended(upid, status.exitstatus).await;
+                    return self.result_of_ended_task(upid, status.exitstatus).await;
                 }
                 Ok(_) => {
                     failed_polls = 0;
@@ -117,7 +118,11 @@ impl Client {
         self.get(&call).await
     }
 
-    async fn ended(&self, upid: &Upid, exit: Option<String>) -> Result<Finished, Error> {
+    async fn result_of_ended_task(
+        &self,
+        upid: &Upid,
+        exit: Option<String>,
+    ) -> Result<Finished, Error> {
         let status = exit.unwrap_or_else(|| "no exit status".to_owned());
         if status == "OK" {
             return Ok(Finished { upid: upid.clone(), warnings: Vec::new() });

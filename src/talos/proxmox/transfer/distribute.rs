@@ -91,7 +91,7 @@ pub async fn distribute(
     });
     let groups = shared.into_iter().map(async |(storage, mut nodes)| {
         nodes.sort_by_key(|node| !client.is_direct(node));
-        group(client, distribution, &storage, nodes, watch.clone()).await
+        send_to_shared_storage(client, distribution, &storage, nodes, watch.clone()).await
     });
     let (single, groups) = futures::future::join(join_all(single), join_all(groups)).await;
     outcomes.extend(single.into_iter().chain(groups).flatten());
@@ -104,7 +104,7 @@ pub async fn distribute(
 
 /// Transfers the file through the first node that succeeds, then waits until the other nodes list
 /// it.
-async fn group(
+async fn send_to_shared_storage(
     client: &Client,
     distribution: &Distribution,
     storage: &str,

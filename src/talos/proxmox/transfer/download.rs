@@ -41,8 +41,8 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::Exists`] for an existing file with different content, [`ErrorKind::Checksum`] if the
-    /// download does not match, and [`ErrorKind::Task`] for any other failure on the node.
+    /// [`ErrorKind::Exists`] for an existing file with different content, [`ErrorKind::Checksum`]
+    /// if the download does not match, and [`ErrorKind::Task`] for any other failure on the node.
     pub async fn download_url(
         &self,
         download: &Download,

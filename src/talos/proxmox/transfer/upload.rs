@@ -106,7 +106,7 @@ struct Transfer<'a> {
 impl Transfer<'_> {
     async fn run(&self) -> Result<Volume, Error> {
         let Upload { node, storage, .. } = self.upload;
-        timeout_at(self.upload.deadline, self.place())
+        timeout_at(self.upload.deadline, self.upload_with_restarts())
             .await
             .unwrap_or_else(|_| {
                 let waiting_for = "the upload".to_owned();
@@ -139,7 +139,7 @@ impl Transfer<'_> {
         self.client.find(node, storage, *content, file_name).await
     }
 
-    async fn place(&self) -> Result<Volume, Error> {
+    async fn upload_with_restarts(&self) -> Result<Volume, Error> {
         let Upload { node, storage, content, file_name, .. } = self.upload;
         name::check_file_name(*content, file_name)
             .map_err(|source| self.failed(ErrorKind::Name { name: file_name.clone(), source }))?;
@@ -211,7 +211,8 @@ impl Transfer<'_> {
         }
     }
 
-    /// Sends the file. An expired ticket shows only at this point, and is renewed once.
+    /// Sends the file. If Proxmox rejects the ticket, the ticket is renewed once and the file is
+    /// sent again.
     async fn send(&self) -> Result<Upid, Error> {
         let Upload { node, storage, .. } = self.upload;
         let path = call::path(&["nodes", node, "storage", storage, "upload"]);
@@ -230,7 +231,7 @@ impl Transfer<'_> {
                 Arc::clone(&meter),
             );
             let sending = self.client.send_file(node, &path, &auth, body, self.subject());
-            let result = self.watched(sending, &meter).await;
+            let result = self.wait_with_progress(sending, &meter).await;
             match result {
                 Ok(Ok(answer)) => {
                     self.was_fully_sent.store(true, Ordering::Relaxed);
@@ -246,7 +247,7 @@ impl Transfer<'_> {
                 }
                 Ok(Err(kind)) => return Err(self.failed(kind)),
                 Err(kind) => {
-                    let kind = self.cut(kind, &meter);
+                    let kind = self.classify_connection_error(kind, &meter);
                     if !matches!(kind, ErrorKind::Interrupted { .. }) {
                         return Err(self.failed(kind));
                     }
@@ -262,7 +263,7 @@ impl Transfer<'_> {
     }
 
     /// Waits for the response, reports progress, and fails if the upload stalls.
-    async fn watched<T>(
+    async fn wait_with_progress<T>(
         &self,
         sending: impl Future<Output = Result<T, ErrorKind>>,
         meter: &Meter,
@@ -307,8 +308,8 @@ impl Transfer<'_> {
     }
 
     /// Classifies a connection error during an upload.
-    fn cut(&self, kind: ErrorKind, meter: &Meter) -> ErrorKind {
-        if let Some(error) = meter.fault() {
+    fn classify_connection_error(&self, kind: ErrorKind, meter: &Meter) -> ErrorKind {
+        if let Some(error) = meter.take_read_error() {
             return source_kind(error);
         }
         match kind {

@@ -156,7 +156,7 @@ fn is_docker_hub(host: &str) -> bool {
 
 /// Splits an entry's key into host and namespace. Docker writes hosts, or URLs with an API version
 /// in old files. Podman also writes namespaces.
-fn parts(entry: &str) -> (&str, &str) {
+fn split_entry_key(entry: &str) -> (&str, &str) {
     if let Some(url) = Endpoint::split(entry) {
         return (url.authority, "");
     }
@@ -165,12 +165,12 @@ fn parts(entry: &str) -> (&str, &str) {
 }
 
 fn is_host(entry: &str, host: &str) -> bool {
-    let (entry, _) = parts(entry);
+    let (entry, _) = split_entry_key(entry);
     entry == host || (is_docker_hub(entry) && is_docker_hub(host))
 }
 
 fn covers(entry: &str, repository: &Repository) -> bool {
-    let (_, namespace) = parts(entry);
+    let (_, namespace) = split_entry_key(entry);
     is_host(entry, repository.host())
         && (namespace.is_empty()
             || repository.name() == namespace

@@ -19,7 +19,7 @@ pub struct Keychain {
     explicit: BTreeMap<String, Credentials>,
     files: Vec<PathBuf>,
     /// Whether the user named the files, in which case they must exist.
-    is_named: bool,
+    files_must_exist: bool,
 }
 
 impl Keychain {
@@ -30,7 +30,7 @@ impl Keychain {
 
     /// Uses this Docker or Podman credentials file, which must exist.
     pub fn file(path: impl Into<PathBuf>) -> Self {
-        Self { explicit: BTreeMap::new(), files: vec![path.into()], is_named: true }
+        Self { explicit: BTreeMap::new(), files: vec![path.into()], files_must_exist: true }
     }
 
     /// Uses the default files of Docker and Podman, located through the environment.
@@ -40,7 +40,7 @@ impl Keychain {
             files: default_paths(|name| {
                 std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from)
             }),
-            is_named: false,
+            files_must_exist: false,
         }
     }
 
@@ -85,7 +85,9 @@ impl Keychain {
                 let text = zeroize::Zeroizing::new(formats::text::decode(bytes));
                 File::parse(text.as_bytes(), path).map(Some)
             }
-            Err(error) if !self.is_named && error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(error) if !self.files_must_exist && error.kind() == io::ErrorKind::NotFound => {
+                Ok(None)
+            }
             Err(source) => Err(CredentialsFileError::Read { path: path.to_owned(), source }),
         }
     }
@@ -153,7 +155,7 @@ mod tests {
         std::fs::write(&path, r#"{"auths": {"a.example": {"auth": "dTpw"}}}"#).expect("written");
         let keychain = Keychain::file(&path);
         let from_file = keychain.credentials(&repository).await.expect("read");
-        assert_eq!(from_file.who(), "user \"u\"");
+        assert_eq!(from_file.describe(), "user \"u\"");
         let explicit = Credentials::Bearer(Secret::new("t"));
         let keychain = keychain.with("a.example", explicit.clone());
         assert_eq!(keychain.credentials(&repository).await.expect("given"), explicit);
@@ -171,7 +173,7 @@ mod tests {
         ] {
             std::fs::write(file.path(), text).expect("written");
             let found = Keychain::file(file.path()).credentials(&repository).await;
-            assert_eq!(found.expect(text).who(), "user \"u\"");
+            assert_eq!(found.expect(text).describe(), "user \"u\"");
         }
     }
 }

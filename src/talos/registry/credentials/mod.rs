@@ -26,7 +26,7 @@ pub enum Credentials {
 
 impl Credentials {
     /// Describes the credentials without revealing a secret.
-    pub(crate) fn who(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         match self {
             Self::Anonymous => {
                 "an anonymous client (no credentials are configured for this registry)".to_owned()

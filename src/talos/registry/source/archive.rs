@@ -12,6 +12,7 @@ use crate::{
     manifest::{Descriptor, ImageManifest, Manifest, Platform, media_type},
 };
 
+/// One image in `manifest.json`.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Listed {
@@ -40,34 +41,34 @@ struct RootFilesystem {
 pub(super) fn read(store: &Store) -> Result<Image, ImageError> {
     const NAME: &str = "manifest.json";
     let listed: Vec<Listed> = serde_json::from_slice(&store.read_small(NAME)?)
-        .map_err(|error| store.part(NAME, &error))?;
+        .map_err(|error| store.invalid_part(NAME, &error))?;
     let mut layers = BTreeMap::new();
     let mut images = Vec::new();
     for listed in &listed {
-        images.push(one(store, listed, &mut layers)?);
+        images.push(read_image(store, listed, &mut layers)?);
     }
     match images.len() {
-        0 => Err(store.part(NAME, &"it lists no image")),
+        0 => Err(store.invalid_part(NAME, &"it lists no image")),
         1 => Ok(images.remove(0).0),
-        _ => Ok(several(images)),
+        _ => Ok(index_of(images)),
     }
 }
 
-fn one(
+fn read_image(
     store: &Store,
     listed: &Listed,
     layers: &mut BTreeMap<String, (Descriptor, Content)>,
 ) -> Result<(Image, Platform), ImageError> {
     let bytes = store.read_small(&listed.config)?;
-    let config: Config =
-        serde_json::from_slice(&bytes).map_err(|error| store.part(&listed.config, &error))?;
+    let config: Config = serde_json::from_slice(&bytes)
+        .map_err(|error| store.invalid_part(&listed.config, &error))?;
     if config.rootfs.diff_ids.len() != listed.layers.len() {
         let reason = format!(
             "it describes {} layers, but the archive has {}",
             config.rootfs.diff_ids.len(),
             listed.layers.len()
         );
-        return Err(store.part(&listed.config, &reason));
+        return Err(store.invalid_part(&listed.config, &reason));
     }
     let descriptor = Descriptor::of(media_type::CONFIG, &bytes);
     let mut found = Vec::new();
@@ -120,7 +121,7 @@ fn layer(store: &Store, name: &str) -> Result<(Descriptor, Content), ImageError>
 }
 
 /// An index of several images, in the archive's order.
-fn several(images: Vec<(Image, Platform)>) -> Image {
+fn index_of(images: Vec<(Image, Platform)>) -> Image {
     let descriptors = images
         .iter()
         .map(|(image, platform)| Descriptor {

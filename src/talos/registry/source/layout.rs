@@ -23,15 +23,15 @@ pub(super) fn read(store: &Store) -> Result<Image, ImageError> {
     const INDEX: &str = "index.json";
     const LAYOUT: &str = "oci-layout";
     let layout: Layout = serde_json::from_slice(&store.read_small(LAYOUT)?)
-        .map_err(|error| store.part(LAYOUT, &error))?;
+        .map_err(|error| store.invalid_part(LAYOUT, &error))?;
     if layout.image_layout_version != VERSION {
         let reason = format!("version {:?} is not supported", layout.image_layout_version);
-        return Err(store.part(LAYOUT, &reason));
+        return Err(store.invalid_part(LAYOUT, &reason));
     }
     let index: Index = serde_json::from_slice(&store.read_small(INDEX)?)
-        .map_err(|error| store.part(INDEX, &error))?;
+        .map_err(|error| store.invalid_part(INDEX, &error))?;
     let root = match index.manifests.as_slice() {
-        [] => return Err(store.part(INDEX, &"it lists no image")),
+        [] => return Err(store.invalid_part(INDEX, &"it lists no image")),
         [only] => manifest(store, only)?,
         several => Manifest::index(several.to_vec()),
     };
@@ -78,7 +78,7 @@ fn blob(store: &Store, descriptor: &Descriptor) -> Result<Content, ImageError> {
     let place = store.locate(&name)?;
     if place.size != descriptor.size {
         let reason = format!("expected {} bytes, found {}", descriptor.size, place.size);
-        return Err(store.part(&name, &reason));
+        return Err(store.invalid_part(&name, &reason));
     }
     Ok(place.content())
 }

@@ -17,7 +17,7 @@ use crate::{
 /// The size limit of a manifest or configuration, which is read into memory.
 const MAX_IN_MEMORY_BYTES: u64 = 8 * 1024 * 1024;
 /// The magic numbers of gzip, zstd, xz and bzip2.
-const MAGIC: [&[u8]; 4] = [b"\x1f\x8b", b"\x28\xb5\x2f\xfd", b"\xfd7zXZ", b"BZh"];
+const COMPRESSION_MAGIC: [&[u8]; 4] = [b"\x1f\x8b", b"\x28\xb5\x2f\xfd", b"\xfd7zXZ", b"BZh"];
 
 /// The byte range of an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,7 +72,7 @@ impl Store {
             let mut file = input::open(path, u64::MAX).map_err(failed)?;
             let mut start = Vec::new();
             (&mut file).take(6).read_to_end(&mut start).map_err(failed)?;
-            if MAGIC.iter().any(|magic| start.starts_with(magic)) {
+            if COMPRESSION_MAGIC.iter().any(|magic| start.starts_with(magic)) {
                 return Err(ImageError::Compressed { path: path.to_owned() });
             }
             file.seek(SeekFrom::Start(0)).map_err(failed)?;
@@ -101,7 +101,7 @@ impl Store {
             }
             Parts::Archive(entries) => {
                 let mut visited = BTreeSet::new();
-                let mut name = plain(name);
+                let mut name = strip_dot_slash(name);
                 loop {
                     match entries.get(&name).ok_or_else(missing)? {
                         Entry::File { offset, size } => {
@@ -127,7 +127,7 @@ impl Store {
     pub(super) fn read_small(&self, name: &str) -> Result<Vec<u8>, ImageError> {
         let place = self.locate(name)?;
         if place.size > MAX_IN_MEMORY_BYTES {
-            return Err(self.part(name, &format!("it is too large ({} bytes)", place.size)));
+            return Err(self.invalid_part(name, &format!("it is too large ({} bytes)", place.size)));
         }
         let mut bytes = Vec::new();
         place
@@ -161,7 +161,7 @@ impl Store {
         Ok((hasher.finish(), start))
     }
 
-    pub(super) fn part(&self, name: &str, reason: &dyn std::fmt::Display) -> ImageError {
+    pub(super) fn invalid_part(&self, name: &str, reason: &dyn std::fmt::Display) -> ImageError {
         ImageError::Part {
             path: self.path.clone(),
             name: name.to_owned(),
@@ -180,7 +180,7 @@ fn entries(file: File) -> io::Result<BTreeMap<String, Entry>> {
     let mut entries = BTreeMap::new();
     for entry in archive.entries_with_seek()? {
         let entry = entry?;
-        let name = plain(&String::from_utf8_lossy(&entry.path_bytes()));
+        let name = strip_dot_slash(&String::from_utf8_lossy(&entry.path_bytes()));
         let kind = entry.header().entry_type();
         let link =
             entry.link_name_bytes().map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
@@ -188,7 +188,7 @@ fn entries(file: File) -> io::Result<BTreeMap<String, Entry>> {
             (tar::EntryType::Regular | tar::EntryType::Continuous, _) => {
                 Entry::File { offset: entry.raw_file_position(), size: entry.size() }
             }
-            (tar::EntryType::Link, Some(target)) => Entry::Link(plain(&target)),
+            (tar::EntryType::Link, Some(target)) => Entry::Link(strip_dot_slash(&target)),
             (tar::EntryType::Symlink, Some(target)) => Entry::Link(resolve_link(&name, &target)),
             _ => continue,
         };
@@ -198,7 +198,7 @@ fn entries(file: File) -> io::Result<BTreeMap<String, Entry>> {
 }
 
 /// Strips a leading `./`.
-fn plain(name: &str) -> String {
+fn strip_dot_slash(name: &str) -> String {
     name.trim_start_matches("./").to_owned()
 }
 

@@ -13,9 +13,10 @@ use talos_planner::{self as planner_artifact, Desired, Observed, Source, Step};
 use tf_plugin::provider::{Change, Outcome};
 
 use super::{
-    assigns_own_ids, at_attribute, cluster_error, display_name, outcome,
+    assigns_own_ids, at_attribute, cluster_error, desired_state, display_name, load_observed,
+    outcome,
     plan::{claim_files, creation_owner},
-    server_id, stored, target,
+    server_id,
 };
 use crate::{
     builder::Builder,
@@ -45,7 +46,7 @@ async fn factory_assigned_id<K: ResourceType>(
     if let Some(known) = server_id(values, prior, services) {
         return Ok(Some(known));
     }
-    let desired = target(context, values, None)?;
+    let desired = desired_state(context, values, None)?;
     let Source::Factory { url, schematic, .. } = &desired.source else {
         return Ok(None);
     };
@@ -109,7 +110,7 @@ async fn run<K: ResourceType>(
     operation: Operation,
 ) -> Result<RunResult, Diagnostics> {
     let server_id = factory_assigned_id(context, &change.planned, &change.prior).await?;
-    let desired = target(context, &change.planned, server_id)?;
+    let desired = desired_state(context, &change.planned, server_id)?;
     let host = change.planned.artifact().and_then(|config| config.builder.known());
     let builder = host.map(|host| Builder::new(context, host)).transpose()?;
     let what = display_name(&desired);
@@ -128,7 +129,7 @@ async fn run<K: ResourceType>(
     if conflict.has_errors() {
         return Err(conflict);
     }
-    let approved = approved(change, &desired, &before);
+    let approved = approved_steps(change, &desired, &before);
     let work = ArtifactWork::new(context, id, &desired, builder, before, limits.timeout)
         .approved(approved);
     let result = executor::run(&work, limits).await;
@@ -142,7 +143,7 @@ async fn run<K: ResourceType>(
 }
 
 /// Recomputes the steps of an update's plan from the observation that the plan used.
-fn approved(
+fn approved_steps(
     change: &Change<impl ResourceType>,
     desired: &Desired,
     before: &Observed,
@@ -160,7 +161,7 @@ pub(crate) async fn update<K: ResourceType>(setup: &Setup, change: Change<K>) ->
     }
     let ended = async {
         let context = ready(setup)?;
-        let before = stored(&change.private)?;
+        let before = load_observed(&change.private)?;
         let id = change.prior.common().id.or_default();
         run(&context, &change, &id, before, Operation::Update).await
     };

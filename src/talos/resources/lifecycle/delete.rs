@@ -10,7 +10,7 @@ use runtime::{
 use talos_planner::{self as planner_artifact, Observed, Recorded};
 use tf_plugin::provider::{Current, Outcome};
 
-use super::{at_attribute, cluster_error, display_name, server_id, stored, target};
+use super::{at_attribute, cluster_error, desired_state, display_name, load_observed, server_id};
 use crate::{
     claims::Place,
     context::{Context, Setup},
@@ -37,7 +37,7 @@ pub(crate) fn plan_delete(
     setup: &Setup,
     current: Current<impl ResourceType>,
 ) -> (Vec<u8>, Diagnostics) {
-    if current.state.is_unapplied() {
+    if current.state.is_imported_only() {
         let warning = Diagnostic::warning(
             "The imported files are kept",
             "No apply has compared them with the configured image, so the resource is only \
@@ -48,7 +48,7 @@ pub(crate) fn plan_delete(
     let Ok(context) = ready(setup) else {
         return (current.private, Diagnostics::new());
     };
-    let mut observed = match stored(&current.private) {
+    let mut observed = match load_observed(&current.private) {
         Ok(observed) => observed,
         Err(too_new) => return (current.private, too_new),
     };
@@ -114,13 +114,13 @@ async fn try_delete<K: ResourceType>(
     current: &Current<K>,
 ) -> Result<(Observed, Diagnostics), Diagnostics> {
     let context = ready(setup)?;
-    let before = stored(&current.private)?;
+    let before = load_observed(&current.private)?;
     let state = &current.state;
-    if state.is_unapplied() {
+    if state.is_imported_only() {
         return Ok((before, Diagnostics::new()));
     }
     let server_id = server_id(state, state, Some(&context.services));
-    let desired = target(&context, state, server_id)?;
+    let desired = desired_state(&context, state, server_id)?;
     let mut actual = observe::all(&context, &desired, &before, Depth::Plan).await;
     let id = state.common().id.or_default();
     context.claims.register(&id, &mut actual.recorded);
@@ -153,7 +153,7 @@ async fn try_delete<K: ResourceType>(
                     "Run destroy again when the storage is reachable. If it is permanently lost, \
                      set forget_unreachable = true, apply, and destroy again.",
                 )
-                .at(error::storage()),
+                .at(error::proxmox_attribute()),
             );
         }
     }

@@ -95,7 +95,7 @@ fn display_name(desired: &Desired) -> String {
 }
 
 /// The desired state of a fully known configuration.
-fn target(
+fn desired_state(
     context: &Context,
     values: &impl ResourceType,
     server_id: Option<String>,
@@ -105,7 +105,7 @@ fn target(
     values.desired(&inputs, &mut diagnostics).ok_or_else(|| diagnostics.errors())
 }
 
-fn stored(private: &[u8]) -> Result<Observed, Diagnostics> {
+fn load_observed(private: &[u8]) -> Result<Observed, Diagnostics> {
     Observed::load(private).map(Option::unwrap_or_default).map_err(|too_new| {
         Diagnostic::error("The state is from a newer provider", sentence(&too_new.to_string()))
             .into()
@@ -137,7 +137,7 @@ fn different_cluster_error() -> Diagnostic {
          (`tofu state rm ADDRESS`) and apply. It is then recreated on this cluster and adopts any \
          existing files. {ADDRESS}",
     ))
-    .at(error::storage())
+    .at(error::proxmox_attribute())
 }
 
 fn connection_error(refused: &Refused) -> Diagnostic {
@@ -161,7 +161,7 @@ fn connection_error(refused: &Refused) -> Diagnostic {
         ),
     )
     .with_hint(hint)
-    .at(error::storage())
+    .at(error::proxmox_attribute())
 }
 
 /// Attaches the diagnostic of a failed run to the responsible attribute, if there is one.
@@ -172,7 +172,7 @@ fn at_attribute(
     error: &executor::Error<Step, ArtifactError>,
 ) -> Diagnostic {
     let place = match error {
-        executor::Error::Step { step, source, .. } => source.place_in(desired, step),
+        executor::Error::Step { step, source, .. } => source.attribute_for_step(desired, step),
         executor::Error::Blocked(_) => {
             let plan = planner_artifact::plan(desired, observed);
             plan.blocked_at().cloned()

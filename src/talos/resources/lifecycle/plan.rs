@@ -15,7 +15,8 @@ use talos_planner::{
 use tf_plugin::provider::{Change, Plan};
 
 use super::{
-    assigns_own_ids, cluster_error, display_name, factory_inputs, server_id, services, stored,
+    assigns_own_ids, cluster_error, display_name, factory_inputs, load_observed, server_id,
+    services,
 };
 use crate::{
     builder::Builder,
@@ -81,7 +82,7 @@ async fn plan_creation<K: ResourceType>(
     let actual = observe::all(&context, desired, &nothing, Depth::Plan).await;
     report_blockers(desired, &actual, is_id_unknown, diagnostics);
     let steps = planner_artifact::plan(desired, &actual).steps;
-    diagnostics.extend(build_host(&context, planned, desired, &steps).await);
+    diagnostics.extend(check_build_host(&context, planned, desired, &steps).await);
     diagnostics.extend(claim_files(&context, &creation_owner(desired), desired, &actual).await);
 }
 
@@ -99,11 +100,11 @@ async fn plan_update<K: ResourceType>(
     }
     planned.common_mut().reports.clear_drift();
     let Some(desired) = desired else { return };
-    let observed = match stored(private) {
+    let observed = match load_observed(private) {
         Ok(observed) => observed,
         Err(too_new) => return diagnostics.extend(too_new),
     };
-    if prior.is_unapplied() {
+    if prior.is_imported_only() {
         let mut found = Diagnostics::default();
         check_imported(desired, &observed, &mut found);
         diagnostics.extend(found);
@@ -158,13 +159,13 @@ async fn plan_update<K: ResourceType>(
     };
     report_blockers(desired, &actual, false, diagnostics);
     if let Setup::Ready(context) = setup {
-        diagnostics.extend(build_host(context, planned, desired, &plan.steps).await);
+        diagnostics.extend(check_build_host(context, planned, desired, &plan.steps).await);
     }
 }
 
 /// Warns if a build is planned and the build host is not ready. This is not an error, because the
 /// host may be created or repaired before the apply.
-async fn build_host(
+async fn check_build_host(
     context: &Arc<Context>,
     planned: &impl ResourceType,
     desired: &Desired,
@@ -233,8 +234,8 @@ pub(super) async fn claim_files(
     .into()
 }
 
-/// Reports blockers. Problems that the user must resolve are errors. Outages are warnings, because
-/// they may end before the apply.
+/// Reports what blocks the apply. Whatever the user must resolve is an error. Outages are warnings,
+/// because they may end before the apply.
 fn report_blockers(
     desired: &Desired,
     actual: &Observed,

@@ -11,7 +11,7 @@ use runtime::{
 use talos_planner::{Desired, Observed, listed};
 use tf_plugin::provider::{Current, Outcome};
 
-use super::{cluster_error, display_name, outcome, server_id, stored, target};
+use super::{cluster_error, desired_state, display_name, load_observed, outcome, server_id};
 use crate::{
     context::Setup,
     observe::{self, Depth},
@@ -23,11 +23,11 @@ pub(crate) async fn read<K: ResourceType>(setup: &Setup, current: Current<K>) ->
     let Ok(context) = ready(setup) else {
         return not_read(setup, current);
     };
-    let mut before = match stored(&current.private) {
+    let mut before = match load_observed(&current.private) {
         Ok(before) => before,
         Err(diagnostics) => return Outcome::unchanged(current, diagnostics),
     };
-    if current.state.is_unapplied() {
+    if current.state.is_imported_only() {
         let observed = observe::imported(&context.services, before.recorded).await;
         return outcome(current.state, &observed, Diagnostics::new());
     }
@@ -35,8 +35,8 @@ pub(crate) async fn read<K: ResourceType>(setup: &Setup, current: Current<K>) ->
     let id = current.state.common().id.or_default();
     context.claims.register(&id, &mut before.recorded);
     let server_id = server_id(&current.state, &current.state, Some(&context.services));
-    let desired = match target(&context, &current.state, server_id) {
-        Ok(target) => target,
+    let desired = match desired_state(&context, &current.state, server_id) {
+        Ok(desired) => desired,
         Err(diagnostics) => return Outcome::unchanged(current, diagnostics),
     };
     let limit = current.state.common().timeouts.limit(Operation::Read);

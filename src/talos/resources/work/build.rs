@@ -23,27 +23,27 @@ impl ArtifactWork<'_> {
         })?;
         let is_installer = output == ImagerOutput::Installer;
         let content = if is_installer { self.desired.installer_content() } else { None };
-        let slot = match &content {
+        let entry = match &content {
             Some(content) => self.lock(content).await?,
-            None => self.slot().await?,
+            None => self.take_image_entry().await?,
         };
-        let fetched = if let Some(found) = slot.cached().await {
+        let fetched = if let Some(found) = entry.cached().await {
             found
         } else {
-            let to = slot.unfinished();
+            let to = entry.partial_path();
             let limit = self.deadline.saturating_duration_since(Instant::now());
             let build = builder.build(inputs, output, platform, limit, &to);
             let (fetched, is_compressed) = build.await?;
-            slot.finish(fetched, is_compressed).await?
+            entry.finish(fetched, is_compressed).await?
         };
         let done = StepOutcome { is_changed: true, ..StepOutcome::default() };
         if is_installer {
-            *self.installer.lock().await = Some(slot);
-            self.last().cached_installer = content;
+            *self.installer_entry.lock().await = Some(entry);
+            self.observed().cached_installer = content;
             return Ok(done);
         }
         let image = bytes(&fetched);
-        self.keep(slot, &image).await;
+        self.hold_image_entry(entry, &image).await;
         Ok(StepOutcome { bytes: Some(image), ..done })
     }
 }

@@ -63,25 +63,25 @@ impl ArtifactWork<'_> {
                 ..StepOutcome::default()
             });
         }
-        let slot = self.slot().await?;
-        let fetched = match slot.cached().await {
+        let entry = self.take_image_entry().await?;
+        let fetched = match entry.cached().await {
             // A cached image with the wrong checksum may come from a temporary error at the source,
             // so fetch it again.
             Some(found) if self.is_expected(&found) => found,
-            _ => self.fetch_into(origin, &slot).await?,
+            _ => self.fetch_into(origin, &entry).await?,
         };
         self.check_build(&fetched, &origin.to_string())?;
         let image = bytes(&fetched);
-        self.keep(slot, &image).await;
+        self.hold_image_entry(entry, &image).await;
         Ok(StepOutcome { is_changed: true, bytes: Some(image), ..StepOutcome::default() })
     }
 
     async fn fetch_into(
         &self,
         origin: &Origin,
-        slot: &LockedImage,
+        entry: &LockedImage,
     ) -> Result<Fetched, ArtifactError> {
-        let to = slot.unfinished();
+        let to = entry.partial_path();
         let progress = Progress::bytes(format!("fetching {}", self.desired.file_name));
         let (fetched, is_compressed) = match origin {
             Origin::Factory(url) => (self.fetch_url(url, &to, &progress).await?, is_zstd(url)),
@@ -93,12 +93,12 @@ impl ArtifactWork<'_> {
                 ));
             }
         };
-        Ok(slot.finish(fetched, is_compressed).await?)
+        Ok(entry.finish(fetched, is_compressed).await?)
     }
 
     /// Whether `fetched` is the build that all destinations should have.
     fn is_expected(&self, fetched: &Fetched) -> bool {
-        let expected = self.last().bytes(self.desired);
+        let expected = self.observed().bytes(self.desired);
         expected.is_none_or(|expected| expected.sha256 == fetched.sha256)
     }
 
@@ -106,8 +106,8 @@ impl ArtifactWork<'_> {
     /// diverge. An artifact records the new build, and its next plan replaces the image everywhere.
     /// A copy keeps failing until its source has recorded the new build.
     pub(super) fn check_build(&self, fetched: &Fetched, from: &str) -> Result<(), ArtifactError> {
-        let mut last = self.last();
-        let Some(expected) = last.bytes(self.desired) else {
+        let mut observed = self.observed();
+        let Some(expected) = observed.bytes(self.desired) else {
             return Ok(());
         };
         if expected.sha256 == fetched.sha256 {
@@ -125,7 +125,7 @@ impl ArtifactWork<'_> {
             Source::Factory { id, .. } => format!("the image of schematic {id}"),
             Source::Imager(_) => "the image".to_owned(),
         };
-        last.recorded.record_bytes(self.desired, bytes(fetched));
+        observed.recorded.record_bytes(self.desired, bytes(fetched));
         Err(ArtifactError::Refused {
             reason: format!(
                 "{what} has changed: {from} now has SHA-256 {}, but {} was recorded. Nothing was \

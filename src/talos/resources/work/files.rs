@@ -32,7 +32,7 @@ impl ArtifactWork<'_> {
     pub(super) fn adopt(&self, place: &FilePlace) -> Result<StepOutcome, ArtifactError> {
         let expected = self.bytes()?;
         for node in &place.nodes {
-            let actual = self.last().storage(&place.storage, node).cloned();
+            let actual = self.observed().storage(&place.storage, node).cloned();
             let size =
                 actual.as_ref().and_then(|fact| fact.known()?.files.get(&place.volume).copied());
             if let Some(size) = size.filter(|size| *size != expected.size_bytes) {
@@ -49,7 +49,7 @@ impl ArtifactWork<'_> {
                 });
             }
         }
-        let is_unfinished = self.last().unfinished_uploads.contains(&place.key());
+        let is_unfinished = self.observed().unfinished_uploads.contains(&place.key());
         Ok(StepOutcome {
             is_changed: is_unfinished,
             bytes: Some(expected),
@@ -57,7 +57,7 @@ impl ArtifactWork<'_> {
         })
     }
 
-    async fn place(
+    async fn distribute(
         &self,
         place: &FilePlace,
         transfer: Transfer,
@@ -77,7 +77,7 @@ impl ArtifactWork<'_> {
             restarts: RESTARTS,
             deadline: self.deadline,
         };
-        let outcomes = proxmox::distribute(client, &distribution, Some(watch())).await;
+        let outcomes = proxmox::distribute(client, &distribution, Some(progress_logger())).await;
         // A shared storage has the file as soon as one transfer succeeded.
         let is_stored = place.is_shared && outcomes.iter().any(|outcome| outcome.result.is_ok());
         for outcome in outcomes {
@@ -94,16 +94,16 @@ impl ArtifactWork<'_> {
         replaces: bool,
     ) -> Result<StepOutcome, ArtifactError> {
         let expected = self.bytes()?;
-        let path = self.image().await?;
-        if let Some(slot) = self.slot.lock().await.as_ref() {
-            let cluster = self.last().cluster.clone();
+        let path = self.image_path().await?;
+        if let Some(entry) = self.image_entry.lock().await.as_ref() {
+            let cluster = self.observed().cluster.clone();
             let file = place.key();
-            slot.journal(&JournalEntry { cluster, file }).await?;
+            entry.journal(&JournalEntry { cluster, file }).await?;
         }
         let source = proxmox::Source::file(&path, &expected.sha256)
             .await
             .map_err(|source| cache::Error::File { path, source })?;
-        let is_changed = match self.place(place, Transfer::Upload(source), replaces).await {
+        let is_changed = match self.distribute(place, Transfer::Upload(source), replaces).await {
             Ok(()) => true,
             // A concurrent apply has already uploaded the same image.
             Err(fault) if fault.exists_with_size(expected.size_bytes) => false,
@@ -127,8 +127,9 @@ impl ArtifactWork<'_> {
             });
         }
         let existed = place.nodes.iter().all(|node| {
-            let last = self.last();
-            let fact = last.storage(&place.storage, node).and_then(|fact| fact.known().cloned());
+            let observed = self.observed();
+            let fact =
+                observed.storage(&place.storage, node).and_then(|fact| fact.known().cloned());
             fact.is_some_and(|actual| actual.files.contains_key(&place.volume))
         });
         let transfer = Transfer::Download {
@@ -136,7 +137,7 @@ impl ArtifactWork<'_> {
             sha256: Some(expected.sha256.clone()),
             size_bytes: Some(expected.size_bytes),
         };
-        if let Err(fault) = self.place(place, transfer, replaces).await {
+        if let Err(fault) = self.distribute(place, transfer, replaces).await {
             return Err(self.diagnose_mismatch(fault, &url, &expected).await);
         }
         Ok(StepOutcome {
@@ -180,12 +181,12 @@ impl ArtifactWork<'_> {
         volume: &str,
     ) -> Result<StepOutcome, ArtifactError> {
         let place = self
-            .last()
+            .observed()
             .recorded
             .file(storage, node, volume)
             .map(RecordedFile::key)
             .map(Place::Volume);
-        let _removing = self.context.claims.removing().await;
+        let _removing = self.context.claims.lock_for_removal().await;
         if place.is_some_and(|place| self.context.claims.release(&self.id, &place)) {
             self.warn_handed_over(&format!("{storage}:{volume} on {node}"));
             return Ok(StepOutcome::default());
@@ -213,7 +214,7 @@ impl ArtifactWork<'_> {
 }
 
 /// Logs upload progress separately for each node.
-fn watch() -> Watch {
+fn progress_logger() -> Watch {
     let progress_by_target: Mutex<BTreeMap<String, Progress>> = Mutex::default();
     Arc::new(move |actual| {
         let what = format!("uploading to {} on {}", actual.storage, actual.node);

@@ -10,31 +10,31 @@ use crate::{cache, claims::Place, error::ArtifactError, local_file};
 
 impl ArtifactWork<'_> {
     pub(super) async fn write_local(&self, path: &str) -> Result<StepOutcome, ArtifactError> {
-        local_file::write(self.image().await?, path).await?;
+        local_file::write(self.image_path().await?, path).await?;
         Ok(StepOutcome { is_changed: true, bytes: Some(self.bytes()?), ..StepOutcome::default() })
     }
 
     /// Removes the file unless it is still in use or no longer the one that this resource wrote.
     pub(super) async fn remove_local(&self, path: &str) -> Result<StepOutcome, ArtifactError> {
-        let _removing = self.context.claims.removing().await;
+        let _removing = self.context.claims.lock_for_removal().await;
         let place = Place::Local(path.to_owned());
         if self.context.claims.release(&self.id, &place) {
             self.warn_handed_over(path);
             return Ok(StepOutcome::default());
         }
-        // A new spelling of the path, such as an absolute for a relative one: the file and its
-        // ownership stay.
+        // If `local_file` only spells the same path differently, for example as absolute instead of
+        // relative, the file is kept and this resource still owns it.
         if self.removal.is_none()
             && let Some(configured) = &self.desired.local_file
             && local_file::is_same_file(path, configured)
         {
-            let mut last = self.last();
-            for local in &mut last.recorded.local {
+            let mut observed = self.observed();
+            for local in &mut observed.recorded.local {
                 local.is_owned |= local.path == *configured;
             }
             return Ok(StepOutcome::default());
         }
-        let written = self.last().recorded.local(path).cloned();
+        let written = self.observed().recorded.local(path).cloned();
         let Some(found) = local_file::sha256(path).await? else {
             return Ok(StepOutcome::default());
         };

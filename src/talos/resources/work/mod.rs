@@ -45,14 +45,14 @@ pub(super) struct ArtifactWork<'a> {
     pub(super) desired: &'a Desired,
     pub(super) builder: Option<Builder>,
     pub(super) deadline: Instant,
-    last: Mutex<Observed>,
-    /// Files that were written before this run.
-    before: BTreeSet<VolumeKey>,
+    observed: Mutex<Observed>,
+
+    files_before_run: BTreeSet<VolumeKey>,
     warnings: Mutex<Diagnostics>,
     /// The locked cache entry of the image.
-    slot: AsyncMutex<Option<LockedImage>>,
+    image_entry: AsyncMutex<Option<LockedImage>>,
     /// The locked cache entry of the installer that the imager built.
-    installer: AsyncMutex<Option<LockedImage>>,
+    installer_entry: AsyncMutex<Option<LockedImage>>,
     /// Whether this run has already logged that it is waiting for a cache lock.
     has_waited: AtomicBool,
     /// The steps of a destroy, which replace the planner's.
@@ -76,14 +76,14 @@ impl<'a> ArtifactWork<'a> {
             desired,
             builder,
             deadline: Instant::now() + limit,
-            before: before.recorded.files.iter().map(RecordedFile::key).collect(),
-            last: Mutex::new(Observed {
+            files_before_run: before.recorded.files.iter().map(RecordedFile::key).collect(),
+            observed: Mutex::new(Observed {
                 recorded: Recorded { completed_steps: Some(Vec::new()), ..before.recorded },
                 ..before
             }),
             warnings: Mutex::default(),
-            slot: AsyncMutex::new(None),
-            installer: AsyncMutex::new(None),
+            image_entry: AsyncMutex::new(None),
+            installer_entry: AsyncMutex::new(None),
             has_waited: AtomicBool::new(false),
             removal: None,
             approved: None,
@@ -102,8 +102,8 @@ impl<'a> ArtifactWork<'a> {
         self
     }
 
-    fn last(&self) -> MutexGuard<'_, Observed> {
-        lock_ignoring_poison(&self.last)
+    fn observed(&self) -> MutexGuard<'_, Observed> {
+        lock_ignoring_poison(&self.observed)
     }
 
     fn warn(&self, diagnostic: Diagnostic) {
@@ -119,17 +119,17 @@ impl<'a> ArtifactWork<'a> {
         if is_complete {
             let finished = self.finished_uploads();
             let content = self.desired.content();
-            let mut slot = self.slot.into_inner();
+            let mut entry = self.image_entry.into_inner();
             // A run that only adopted another run's upload has not locked the entry yet.
-            if slot.is_none() && cache::has(&content) {
+            if entry.is_none() && cache::has(&content) {
                 let taken = LockedImage::lock(&content, &self.context.operator).await;
-                slot = taken.ok();
+                entry = taken.ok();
             }
-            for slot in [slot, self.installer.into_inner()].into_iter().flatten() {
-                slot.clear(&finished);
+            for entry in [entry, self.installer_entry.into_inner()].into_iter().flatten() {
+                entry.clear(&finished);
             }
         }
-        let mut observed = self.last.into_inner().unwrap_or_else(PoisonError::into_inner);
+        let mut observed = self.observed.into_inner().unwrap_or_else(PoisonError::into_inner);
         observed.cached_image = None;
         observed.cached_installer = None;
         if is_complete {
@@ -142,49 +142,51 @@ impl<'a> ArtifactWork<'a> {
 
     /// The journal entries of the uploads that this run or an earlier one completed.
     fn finished_uploads(&self) -> BTreeSet<JournalEntry> {
-        let last = self.last();
-        let written = last.recorded.files.iter().map(RecordedFile::key);
-        let files = written.chain(self.before.iter().cloned());
-        let note = |file| JournalEntry { cluster: last.cluster.clone(), file };
+        let observed = self.observed();
+        let written = observed.recorded.files.iter().map(RecordedFile::key);
+        let files = written.chain(self.files_before_run.iter().cloned());
+        let note = |file| JournalEntry { cluster: observed.cluster.clone(), file };
         files.map(note).collect()
     }
 
     /// Takes the image's cache entry, locking it unless this run already holds it.
-    async fn slot(&self) -> Result<LockedImage, ArtifactError> {
-        match self.slot.lock().await.take() {
-            Some(slot) => Ok(slot),
+    async fn take_image_entry(&self) -> Result<LockedImage, ArtifactError> {
+        match self.image_entry.lock().await.take() {
+            Some(entry) => Ok(entry),
             None => self.lock(&self.desired.content()).await,
         }
     }
 
     /// Locks the cache entry for `content`. Logs the current holder once.
     async fn lock(&self, content: &str) -> Result<LockedImage, ArtifactError> {
-        let slot = LockedImage::lock(content, &self.context.operator).await;
-        if let Err(cache::Error::Busy { by }) = &slot
+        let entry = LockedImage::lock(content, &self.context.operator).await;
+        if let Err(cache::Error::Busy { by }) = &entry
             && !self.has_waited.swap(true, Ordering::Relaxed)
         {
             tracing::info!("waiting for the image, which is locked by {by}");
         }
-        Ok(slot?)
+        Ok(entry?)
     }
 
     /// Holds the cache entry for the steps that need the image.
-    async fn keep(&self, slot: LockedImage, image: &Bytes) {
-        *self.slot.lock().await = Some(slot);
-        self.last().cached_image = Some(image.sha256.clone());
+    async fn hold_image_entry(&self, entry: LockedImage, image: &Bytes) {
+        *self.image_entry.lock().await = Some(entry);
+        self.observed().cached_image = Some(image.sha256.clone());
     }
 
     fn bytes(&self) -> Result<Bytes, ArtifactError> {
-        let last = self.last();
-        last.bytes(self.desired)
+        let observed = self.observed();
+        observed
+            .bytes(self.desired)
             .ok_or_else(|| ArtifactError::Wait("the checksum of the image is not known".to_owned()))
     }
 
     /// The path of the cached image.
-    async fn image(&self) -> Result<PathBuf, ArtifactError> {
-        let slot = self.slot.lock().await;
-        let slot = slot.as_ref();
-        slot.map(LockedImage::image)
+    async fn image_path(&self) -> Result<PathBuf, ArtifactError> {
+        let entry = self.image_entry.lock().await;
+        let entry = entry.as_ref();
+        entry
+            .map(LockedImage::image)
             .ok_or_else(|| ArtifactError::Wait("the image is not on this machine".to_owned()))
     }
 
@@ -226,7 +228,7 @@ impl Work for ArtifactWork<'_> {
 
     fn next(&self) -> BoxFuture<'_, Result<Next<Step>, ArtifactError>> {
         Box::pin(async move {
-            let before = self.last().clone();
+            let before = self.observed().clone();
             if let Some(steps) = &self.removal {
                 return Ok(pending_removals(steps, &before.recorded));
             }
@@ -235,7 +237,9 @@ impl Work for ArtifactWork<'_> {
             // A file that another resource of this run wrote is adopted like one from an
             // interrupted run.
             let content = self.desired.content();
-            observed.unfinished_uploads.extend(self.context.claims.written(&self.id, &content));
+            observed
+                .unfinished_uploads
+                .extend(self.context.claims.written_by_others(&self.id, &content));
             let plan = planner_artifact::plan(self.desired, &observed);
             if let Some(approved) = &self.approved
                 && let Some(step) = planner_artifact::first_unapproved_step(
@@ -254,7 +258,7 @@ impl Work for ArtifactWork<'_> {
                     place: None,
                 });
             }
-            *self.last() = observed;
+            *self.observed() = observed;
             for diagnostic in &plan.warnings {
                 self.warn(Diagnostic::warning(&*diagnostic.summary, &*diagnostic.detail()));
             }
@@ -289,7 +293,8 @@ impl Work for ArtifactWork<'_> {
                 }
                 Step::AdoptTag { place, .. } => {
                     let is_artifact = self.desired.artifact.as_ref() == Some(place);
-                    let bytes = if is_artifact { self.last().bytes(self.desired) } else { None };
+                    let bytes =
+                        if is_artifact { self.observed().bytes(self.desired) } else { None };
                     StepOutcome { bytes, ..StepOutcome::default() }
                 }
                 Step::WriteLocal { path } => self.write_local(path).await?,
@@ -302,16 +307,16 @@ impl Work for ArtifactWork<'_> {
                     self.remove_file(storage, node, volume).await?
                 }
             };
-            let mut last = self.last();
-            last.recorded.record(self.desired, step, &done);
-            let account = last.recorded.completed_steps.get_or_insert_default();
-            account.push(step.to_string());
+            let mut observed = self.observed();
+            observed.recorded.record(self.desired, step, &done);
+            let completed_steps = observed.recorded.completed_steps.get_or_insert_default();
+            completed_steps.push(step.to_string());
             // After a removal, the file may have been handed over, and must not be registered
             // again.
             if !matches!(step, Step::RemoveFile { .. } | Step::RemoveLocal { .. }) {
-                self.context.claims.register(&self.id, &mut last.recorded);
+                self.context.claims.register(&self.id, &mut observed.recorded);
             }
-            drop(last);
+            drop(observed);
             Ok(if done.is_changed { Ensure::Updated } else { Ensure::NotNeeded })
         })
     }

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// How long another run that has also decided to write the tag may take to do so.
-const CONCURRENT_WRITE: Duration = Duration::from_secs(2);
+const CONCURRENT_WRITE_WINDOW: Duration = Duration::from_secs(2);
 
 impl ArtifactWork<'_> {
     /// Resolves the digest of the factory's installer. No other step needs it, so a failure is only
@@ -55,16 +55,16 @@ impl ArtifactWork<'_> {
         replaces: bool,
     ) -> Result<StepOutcome, ArtifactError> {
         let path = {
-            let slot = self.installer.lock().await;
-            let slot = slot.as_ref().map(LockedImage::image);
-            slot.ok_or_else(|| {
+            let entry = self.installer_entry.lock().await;
+            let entry = entry.as_ref().map(LockedImage::image);
+            entry.ok_or_else(|| {
                 ArtifactError::Wait("the installer is not on this machine".to_owned())
             })?
         };
         let registries = self.context.services.registries()?;
         let content = self.desired.installer_content().unwrap_or_default();
-        let notes = publish::annotations(&content);
-        let image = Image::open(&path).await?.with_annotations(notes);
+        let annotations = publish::annotations(&content);
+        let image = Image::open(&path).await?.with_annotations(annotations);
         let progress = listener(Progress::bytes(format!("pushing {place}")));
         let to = reference(&place.to_string())?;
         // Even with `overwrite_tag`, a tag that has appeared since the last observation may hold a
@@ -84,7 +84,7 @@ impl ArtifactWork<'_> {
         let from = reference(from)?;
         let to = reference(&place.to_string())?;
         let pushed = registries.copy(&from, &to, replaces, &progress).await?;
-        Ok(done(&pushed))
+        Ok(push_outcome(&pushed))
     }
 
     pub(super) async fn publish(
@@ -97,10 +97,10 @@ impl ArtifactWork<'_> {
         let content = self.desired.content();
         let digest = format!("sha256:{}", expected.sha256);
         let artifact = Artifact {
-            path: self.image().await?,
+            path: self.image_path().await?,
             known: digest.parse().ok().map(|digest| (digest, expected.size_bytes)),
-            artifact_type: publish::TYPE.to_owned(),
-            media_type: publish::FILE.to_owned(),
+            artifact_type: publish::ARTIFACT_TYPE.to_owned(),
+            media_type: publish::LAYER_MEDIA_TYPE.to_owned(),
             // Use the canonical name, not `file_name`, so that the same image gives the same
             // artifact.
             file_name: self.desired.variant.fetched_name(self.desired.format),
@@ -125,14 +125,14 @@ impl ArtifactWork<'_> {
         };
         // Only the imager gives different bytes for the same inputs.
         if pushed.outcome != Outcome::Adopted && matches!(self.desired.source, Source::Imager(_)) {
-            sleep(CONCURRENT_WRITE).await;
+            sleep(CONCURRENT_WRITE_WINDOW).await;
             let registries = self.context.services.registries();
             let found = observe::digest(registries, &to.to_string()).await;
             if matches!(found, Ok(Some(digest)) if digest != pushed.digest.to_string()) {
                 return Ok(StepOutcome::default());
             }
         }
-        Ok(done(&pushed))
+        Ok(push_outcome(&pushed))
     }
 
     pub(super) async fn restore_tag(
@@ -145,11 +145,11 @@ impl ArtifactWork<'_> {
         let to = reference(&place.to_string())?;
         let progress = registry::Progress::silent();
         let pushed = registries.copy(&from, &to, true, &progress).await?;
-        Ok(done(&pushed))
+        Ok(push_outcome(&pushed))
     }
 }
 
-fn done(pushed: &Pushed) -> StepOutcome {
+fn push_outcome(pushed: &Pushed) -> StepOutcome {
     StepOutcome {
         is_changed: pushed.outcome != Outcome::Adopted,
         digest: Some(pushed.digest.to_string()),
