@@ -74,7 +74,7 @@ pub struct Issued {
 /// What the CA is to sign, apart from the key and the cluster's name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Desired {
-    /// Empty for none.
+    /// Empty if the certificate has no common name.
     pub common_name: String,
     /// Lifetime in seconds.
     pub lifetime_s: u32,

@@ -46,11 +46,11 @@ pub struct EtcdOption {
 /// The source of an option's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Source {
-    /// The user, by this attribute.
+    /// The user sets it with this attribute.
     Attribute(&'static str),
-    /// The user, in `extra_options`.
+    /// The user sets it in `extra_options`.
     Extra,
-    /// This provider.
+    /// The provider sets it or deliberately omits it.
     Provider,
 }
 
@@ -97,13 +97,13 @@ impl EtcdOption {
         }
     }
 
-    /// Its name in 3.5.
-    const fn formerly(mut self, name: &'static str) -> Self {
+    /// Sets the name that the option has in 3.5.
+    const fn named_in_3_5(mut self, name: &'static str) -> Self {
         self.names[0] = Some(name);
         self
     }
 
-    /// Version 3.`minor` introduced it.
+    /// Marks the option as introduced in 3.`minor`.
     const fn since(mut self, minor: usize) -> Self {
         let mut line = 0;
         while line + 5 < minor {
@@ -113,7 +113,7 @@ impl EtcdOption {
         self
     }
 
-    /// 3.5.`patch` introduced it.
+    /// Marks the option as introduced in 3.5.`patch`.
     const fn since_patch(mut self, patch: u64) -> Self {
         self.first_patch = patch;
         self
@@ -289,10 +289,10 @@ const OPTIONS: &[EtcdOption] = &[
     )
     .default("false"),
     managed("InitialCorruptCheck", "it is always enabled")
-        .formerly("experimental-initial-corrupt-check")
+        .named_in_3_5("experimental-initial-corrupt-check")
         .default("true"),
     managed("CompactHashCheck", "it is always enabled")
-        .formerly("experimental-compact-hash-check-enabled")
+        .named_in_3_5("experimental-compact-hash-check-enabled")
         .default("true"),
     extra(
         "max-request-bytes",
@@ -388,33 +388,33 @@ const OPTIONS: &[EtcdOption] = &[
         NUMBER,
         "Maximum number of revisions that a compaction deletes in one batch.",
     )
-    .formerly("experimental-compaction-batch-limit"),
+    .named_in_3_5("experimental-compaction-batch-limit"),
     extra(
         "compaction-sleep-interval",
         Value::Duration(0),
         "Pause between the batches of a compaction.",
     )
-    .formerly("experimental-compaction-sleep-interval")
+    .named_in_3_5("experimental-compaction-sleep-interval")
     .since_patch(16),
     extra(
         "corrupt-check-time",
         Value::Duration(0),
         "Interval between corruption checks of the members' data; `0s` disables them.",
     )
-    .formerly("experimental-corrupt-check-time"),
+    .named_in_3_5("experimental-corrupt-check-time"),
     extra(
         "compact-hash-check-time",
         Value::Duration(1),
         "Interval between comparisons of the members' compaction hashes.",
     )
-    .formerly("experimental-compact-hash-check-time")
+    .named_in_3_5("experimental-compact-hash-check-time")
     .since_patch(5),
     extra(
         "warning-apply-duration",
         Value::Duration(0),
         "Logs a warning for requests that take longer to apply.",
     )
-    .formerly("experimental-warning-apply-duration"),
+    .named_in_3_5("experimental-warning-apply-duration"),
     extra(
         "warning-unary-request-duration",
         Value::Duration(0),
@@ -426,38 +426,38 @@ const OPTIONS: &[EtcdOption] = &[
         Value::Duration(0),
         "Interval between progress notifications to watchers.",
     )
-    .formerly("experimental-watch-progress-notify-interval"),
+    .named_in_3_5("experimental-watch-progress-notify-interval"),
     extra(
         "snapshot-catchup-entries",
         NUMBER,
         "Number of Raft entries kept after a snapshot so that slow followers can catch up.",
     )
-    .formerly("experimental-snapshot-catch-up-entries")
+    .named_in_3_5("experimental-snapshot-catch-up-entries")
     .since_patch(14),
     extra(
         "bootstrap-defrag-threshold-megabytes",
         NUMBER,
         "Defragments the database at startup if that would free at least this many megabytes.",
     )
-    .formerly("experimental-bootstrap-defrag-threshold-megabytes"),
+    .named_in_3_5("experimental-bootstrap-defrag-threshold-megabytes"),
     extra(
         "downgrade-check-time",
         Value::Duration(0),
         "Interval between status checks during a downgrade.",
     )
-    .formerly("experimental-downgrade-check-time"),
+    .named_in_3_5("experimental-downgrade-check-time"),
     extra("enable-distributed-tracing", Value::Bool, "Enables OpenTelemetry tracing.")
-        .formerly("experimental-enable-distributed-tracing"),
+        .named_in_3_5("experimental-enable-distributed-tracing"),
     extra("distributed-tracing-address", Value::Text, "Host and port of the trace collector.")
-        .formerly("experimental-distributed-tracing-address"),
+        .named_in_3_5("experimental-distributed-tracing-address"),
     extra("distributed-tracing-service-name", Value::Text, "Service name in traces.")
-        .formerly("experimental-distributed-tracing-service-name"),
+        .named_in_3_5("experimental-distributed-tracing-service-name"),
     extra(
         "distributed-tracing-sampling-rate",
         Value::Number(0, 1_000_000),
         "Number of spans to sample per million.",
     )
-    .formerly("experimental-distributed-tracing-sampling-rate")
+    .named_in_3_5("experimental-distributed-tracing-sampling-rate")
     .since_patch(11),
     extra(
         "StopGRPCServiceOnDefrag",
@@ -465,26 +465,26 @@ const OPTIONS: &[EtcdOption] = &[
         "Reports a member as not serving while it is defragmented, so that clients use other \
          members.",
     )
-    .formerly("experimental-stop-grpc-service-on-defrag")
+    .named_in_3_5("experimental-stop-grpc-service-on-defrag")
     .since_patch(14),
     extra(
         "TxnModeWriteWithSharedBuffer",
         Value::Bool,
         "Lets write transactions use a shared buffer for their reads.",
     )
-    .formerly("experimental-txn-mode-write-with-shared-buffer"),
+    .named_in_3_5("experimental-txn-mode-write-with-shared-buffer"),
     extra(
         "LeaseCheckpoint",
         Value::Bool,
         "Preserves the remaining TTL of leases across leader changes.",
     )
-    .formerly("experimental-enable-lease-checkpoint"),
+    .named_in_3_5("experimental-enable-lease-checkpoint"),
     extra(
         "LeaseCheckpointPersist",
         Value::Bool,
         "Also preserves the remaining TTL of leases across restarts. Requires `LeaseCheckpoint`.",
     )
-    .formerly("experimental-enable-lease-checkpoint-persist")
+    .named_in_3_5("experimental-enable-lease-checkpoint-persist")
     .since_patch(2),
     extra(
         "SetMemberLocalAddr",

@@ -31,8 +31,8 @@ pub(crate) struct Context {
     pub(crate) archives: Archives,
     /// `state_name`; empty if it is not set.
     pub(crate) state_name: String,
-    /// Whether Core has read a resource. It does not with `-refresh=false`, nor when it plans again
-    /// during an apply.
+    /// Whether Core has read a resource. Core reads none with `-refresh=false`, or when it plans
+    /// again during an apply.
     pub(crate) has_refreshed: AtomicBool,
     /// The resources that this run has planned or created.
     pub(crate) names: Names,

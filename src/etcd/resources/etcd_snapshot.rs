@@ -115,12 +115,12 @@ impl EtcdSnapshot {
         let mut to = Place::read(&change.config)?;
         let encryption = match &mut to {
             Place::Host(_, encryption, _) => encryption,
-            Place::Other(to) => &mut to.encryption,
+            Place::BucketOrDirectory(to) => &mut to.encryption,
         };
         let generated = passphrase::generate_key(encryption, storage).await;
         generated.map_err(|error| HostError::from(error).diagnostic("Cannot take the snapshot"))?;
         if let Some(source) = change.config.talos.known()
-            && let Place::Other(to) = &to
+            && let Place::BucketOrDirectory(to) = &to
         {
             let (taken, warnings) = talos::take(source, to, storage).await?;
             state.facts = facts(&taken);
@@ -138,7 +138,7 @@ impl EtcdSnapshot {
             Place::Host(node, encryption, compression) => {
                 snapshot::take_on_host(&hosts, handle, &node, encryption, compression).await
             }
-            Place::Other(to) => {
+            Place::BucketOrDirectory(to) => {
                 let for_kms = kms::credentials(storage);
                 let credentials = storage.bucket_key();
                 let credentials = credentials.as_ref();
@@ -157,7 +157,7 @@ enum Place {
     /// On the host of this node.
     Host(NodeKey, Encryption, Compression),
     /// In a bucket, or in a directory on the controller.
-    Other(Box<Destination>),
+    BucketOrDirectory(Box<Destination>),
 }
 
 impl Place {
@@ -165,7 +165,7 @@ impl Place {
     fn read(config: &Config) -> Result<Self, Diagnostics> {
         let Some(node) = config.node.known() else {
             return snapshot::destination(&config.storage, &config.local)
-                .map(|to| Self::Other(Box::new(to)));
+                .map(|to| Self::BucketOrDirectory(Box::new(to)));
         };
         let mut diagnostics = Diagnostics::default();
         let is_elsewhere = !config.storage.s3.is_null() || !config.local.directory.is_null();
@@ -208,7 +208,7 @@ fn facts(taken: &Taken) -> Facts {
 }
 
 /// Whether a change requires a new snapshot.
-fn is_due(prior: &Config, planned: &Config) -> bool {
+fn needs_new_snapshot(prior: &Config, planned: &Config) -> bool {
     let causes = |config: &Config| {
         let Config { cluster, talos, nodes: _, triggers, node, local, storage, facts: _ } =
             config.clone();
@@ -285,7 +285,7 @@ impl Resource<Config> for EtcdSnapshot {
             let mut planned = change.planned;
             let accepted = change.prior.storage.near_misses();
             let mut diagnostics = planned.storage.near_misses().errors_since(&accepted);
-            if is_due(&change.prior, &planned) {
+            if needs_new_snapshot(&change.prior, &planned) {
                 diagnostics.extend(passphrase::check(&change.config.storage));
                 diagnostics.extend(change.config.storage.missing_secrets().warning());
                 diagnostics.extend(talos::warn_without_key(&change.config.talos));
@@ -350,10 +350,10 @@ mod tests {
             ..Config::default()
         };
         let prior = values("1", "a", 2379);
-        assert!(is_due(&Config::default(), &prior));
-        assert!(!is_due(&prior, &values("1", "a", 2381)));
-        assert!(is_due(&prior, &values("2", "a", 2379)));
-        assert!(is_due(&prior, &values("1", "b", 2379)));
+        assert!(needs_new_snapshot(&Config::default(), &prior));
+        assert!(!needs_new_snapshot(&prior, &values("1", "a", 2381)));
+        assert!(needs_new_snapshot(&prior, &values("2", "a", 2379)));
+        assert!(needs_new_snapshot(&prior, &values("1", "b", 2379)));
         let to = |secret| {
             let (mut config, mut s3) = (Config::default(), S3Upload::default());
             s3.place.bucket = "acme".into();
@@ -361,6 +361,6 @@ mod tests {
             config.storage.s3 = s3.into();
             config
         };
-        assert!(!is_due(&to(Attr::Null), &to("secret".into())));
+        assert!(!needs_new_snapshot(&to(Attr::Null), &to("secret".into())));
     }
 }

@@ -59,7 +59,7 @@ impl Recorded {
     }
 
     /// All hosts that it refers to: its own, its CA's and its cluster's.
-    pub(crate) fn neighbours(&self) -> BTreeSet<String> {
+    pub(crate) fn referenced_hosts(&self) -> BTreeSet<String> {
         hosts_in(&self.values)
     }
 }

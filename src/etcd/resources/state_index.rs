@@ -58,7 +58,7 @@ impl InState {
             || nodes.values().any(|node| !hosts.contains(&node.host))
     }
 
-    /// Whether Core has shown no object so far.
+    /// Whether Core has not passed any object to the provider yet.
     pub(crate) fn is_empty(&self) -> bool {
         lock_ignoring_poison(&self.objects).is_empty()
     }

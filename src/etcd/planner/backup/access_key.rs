@@ -52,8 +52,9 @@ impl AccessKey {
         })
     }
 
-    /// Such a key must be refused where it is used, because the SDK would silently fall back to
-    /// other credentials. Call it only on configurations: plans and states contain no secrets.
+    /// Whether the key has an ID but no secret. Such a key must be refused where it is used,
+    /// because the SDK would silently fall back to other credentials. Call it only on
+    /// configurations: plans and states contain no secrets.
     pub fn lacks_secret(&self) -> bool {
         self.access_key_id.known().is_some() && is_unset(&self.secret_access_key)
     }

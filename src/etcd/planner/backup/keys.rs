@@ -63,7 +63,7 @@ impl Keys {
         self.recipients.elements().flat_map(entries).collect()
     }
 
-    /// Parses `compression` and adds any error to `problems`.
+    /// Parses `compression` and adds any error to `diagnostics`.
     pub fn compression(&self, diagnostics: &mut Diagnostics) -> Compression {
         match self.compression.as_deref() {
             None | Some("none") => Compression::None,

@@ -4,8 +4,8 @@ use formats::{backup::BackupKey, text::word};
 use model::{Attr, Diagnostics, List, Map, Model, Number};
 use planning::config::{descriptions::AWS_CREDENTIALS, endpoint::check_base};
 
-const DEFAULT_DELETION: i64 = 30;
-const DEFAULT_ROTATION: i64 = 365;
+const DEFAULT_DELETION_DAYS: i64 = 30;
+const DEFAULT_ROTATION_DAYS: i64 = 365;
 
 /// The waiting period in days that `ScheduleKeyDeletion` accepts (KMS API reference).
 const DELETION_WINDOW_DAYS: std::ops::RangeInclusive<i64> = 7..=30;
@@ -69,8 +69,8 @@ impl BackupKeyConfig {
             alias: self.alias.or_default(),
             encrypters: self.encrypters.to_vec(),
             decrypters: self.decrypters.to_vec(),
-            rotation_days: days(&self.rotation_days).unwrap_or(DEFAULT_ROTATION),
-            deletion_days: days(&self.deletion_days).unwrap_or(DEFAULT_DELETION),
+            rotation_days: days(&self.rotation_days).unwrap_or(DEFAULT_ROTATION_DAYS),
+            deletion_days: days(&self.deletion_days).unwrap_or(DEFAULT_DELETION_DAYS),
             tags: self.tags.to_map(),
         }
     }

@@ -22,7 +22,7 @@ pub fn near_misses(s3: &S3Place, kms_endpoint: &Attr<String>) -> Diagnostics {
         if let Some(right) = s3.bucket.as_deref().and_then(|name| without_bucket(url, word(name))) {
             let detail = format!(
                 "Each request adds the name of the bucket again, so backups cannot be listed. \
-                 Write \"{right}\". {KEEP}"
+                 Write \"{right}\". {EXISTING_BACKUPS_NOTE}"
             );
             diagnostics.error_if_new(place, "The endpoint includes the bucket", detail);
         }
@@ -33,7 +33,7 @@ pub fn near_misses(s3: &S3Place, kms_endpoint: &Attr<String>) -> Diagnostics {
     if let Some(dots) = dots.first() {
         let detail = format!(
             "An object key is not a file path: some stores keep the \"{dots}\" in \"{prefix}\", \
-             and others drop or reject it. Write \"{}\". {KEEP}",
+             and others drop or reject it. Write \"{}\". {EXISTING_BACKUPS_NOTE}",
             names.join("/")
         );
         diagnostics.error_if_new(Storage::S3.member(S3Place::PREFIX), "Invalid prefix", detail);
@@ -41,7 +41,8 @@ pub fn near_misses(s3: &S3Place, kms_endpoint: &Attr<String>) -> Diagnostics {
     diagnostics
 }
 
-const KEEP: &str = "Backups that exist are not moved, so a restore of them needs the old value.";
+const EXISTING_BACKUPS_NOTE: &str =
+    "Backups that exist are not moved, so a restore of them needs the old value.";
 
 /// The URL of the service, if `url` is that of the bucket.
 fn without_bucket(url: &str, bucket: &str) -> Option<String> {
@@ -49,7 +50,7 @@ fn without_bucket(url: &str, bucket: &str) -> Option<String> {
     if let Some(path) = rest.trim_end_matches('/').strip_suffix(&format!("/{bucket}")) {
         return Some(format!("{scheme}://{authority}{path}"));
     }
-    // Elsewhere, a host may have the name of a bucket by chance.
+    // Outside Amazon S3, a host may have the name of a bucket by chance.
     let service = authority.strip_prefix(&format!("{bucket}."))?;
     let is_amazon = service.starts_with("s3") && service.ends_with(".amazonaws.com");
     is_amazon.then(|| format!("{scheme}://{service}"))

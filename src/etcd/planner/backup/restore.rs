@@ -149,13 +149,15 @@ impl RestoreSource {
 }
 
 impl RestoreConfig {
-    /// Validates a configuration, which alone has the access keys. A near miss stays a warning.
+    /// Validates a configuration; plans and states contain no secret keys. A near miss stays a
+    /// warning.
     pub fn check(&self) -> Diagnostics {
         let s3 = self.source.s3.or_default();
         let kms = self.source.kms_credentials.or_default();
         let mut diagnostics =
             self.source.s3.known().map(|s3| s3.place.errors()).unwrap_or_default();
-        // An unused block has never been refused.
+        // These are only warnings, because an existing configuration may have an invalid block that
+        // it does not use.
         diagnostics.set_severity(model::Severity::Warning);
         diagnostics.extend(super::near_misses(&s3.place, &self.kms_endpoint));
         diagnostics.extend_in(RestoreSource::KMS_CREDENTIALS, kms.key.check());

@@ -1,4 +1,4 @@
-//! The variants of the `s3` block. The paths of their problems are relative to the block.
+//! The variants of the `s3` block. The paths of their diagnostics are relative to the block.
 
 use formats::{backup::S3, text::word};
 use model::{Attr, Diagnostics, Model};
@@ -84,7 +84,7 @@ pub struct S3KeylessUpload {
 }
 
 impl S3Upload {
-    /// Applies the defaults and adds any errors to `problems`.
+    /// Applies the defaults and adds any errors to `diagnostics`.
     pub(super) fn checked(&self, diagnostics: &mut Diagnostics) -> S3 {
         let place = self.place.checked(diagnostics);
         self.sse.check(diagnostics);
@@ -97,7 +97,7 @@ impl S3Upload {
 }
 
 impl S3Place {
-    /// Applies the defaults and adds any errors to `problems`.
+    /// Applies the defaults and adds any errors to `diagnostics`.
     pub fn checked(&self, diagnostics: &mut Diagnostics) -> S3 {
         let trimmed = |value: &Attr<String>| value.as_deref().map(|text| word(text).to_owned());
         let bucket = trimmed(&self.bucket).unwrap_or_default();
@@ -111,7 +111,7 @@ impl S3Place {
             );
             diagnostics
                 .error(Self::BUCKET, "Invalid bucket", detail)
-                .hint(spell_bucket(&bucket).unwrap_or_default());
+                .hint(bucket_spelling_hint(&bucket).unwrap_or_default());
         }
         let prefix = word(self.prefix.as_deref().unwrap_or_default()).trim_matches('/');
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/._-".contains(&byte);
@@ -171,9 +171,9 @@ impl ServerSideEncryption {
     }
 }
 
-/// The attributes for a bucket that is given as a URL or an ARN.
-fn spell_bucket(text: &str) -> Option<String> {
-    // Any other text may be a key, whose parts no redaction would recognize.
+/// A hint with the correct attributes for a bucket that is given as a URL, an ARN or a path.
+fn bucket_spelling_hint(text: &str) -> Option<String> {
+    // Any other text may be a secret key, whose parts no redaction would recognize.
     if !text
         .bytes()
         .all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b":/._-".contains(&byte))

@@ -130,7 +130,7 @@ impl Storage {
         diagnostics
     }
 
-    /// The bucket, if `s3` is known. Adds any errors to `problems`.
+    /// The bucket, if `s3` is known. Adds any errors to `diagnostics`.
     pub fn bucket(&self, diagnostics: &mut Diagnostics) -> Option<S3> {
         let mut found = Diagnostics::new();
         let s3 = self.s3.known()?.checked(&mut found);
@@ -138,7 +138,7 @@ impl Storage {
         Some(s3)
     }
 
-    /// Validates the configuration and adds any errors to `problems`.
+    /// Validates the configuration and adds any errors to `diagnostics`.
     pub fn destination(
         &self,
         directory: Option<String>,
@@ -159,7 +159,7 @@ impl Storage {
     }
 
     /// Returns the encryption for backups in `s3`, or in a directory if `s3` is `None`. Adds any
-    /// errors to `problems`.
+    /// errors to `diagnostics`.
     pub fn encryption(&self, s3: Option<&S3>, diagnostics: &mut Diagnostics) -> Option<Encryption> {
         let keys = &self.keys;
         let recipients = self.keys.recipients();

@@ -31,7 +31,7 @@ pub struct TalosConfig {
 }
 
 impl TalosConfig {
-    /// Validates what is known. The paths of the problems are relative to the block.
+    /// Validates what is known. The paths of the diagnostics are relative to the block.
     pub fn read(&self, diagnostics: &mut Diagnostics) -> Option<(Name, Talos)> {
         let name = self.name.as_deref().map(Name::parse);
         if let Some(Err(error)) = &name {
@@ -55,7 +55,7 @@ impl TalosConfig {
         Some((name?.ok()?, Talos { endpoints, root_pem: pem::encode(pem::CERTIFICATE, &root?) }))
     }
 
-    /// What signing a certificate needs.
+    /// The secrets that signing a certificate needs and that are not set.
     pub fn missing_secrets(&self) -> Missing {
         Missing::default().and("talos.ca_key", is_unset(&self.ca_key))
     }

@@ -49,7 +49,7 @@ pub struct Common {
     pub timeouts: Timeouts,
 }
 
-/// What differs between the resources.
+/// The parts of the schema that differ between the resources.
 #[derive(Clone, Copy, Debug)]
 pub struct Descriptions<'a> {
     /// What the resource is called, such as `cluster`.
@@ -59,7 +59,7 @@ pub struct Descriptions<'a> {
     pub nodes: &'a str,
     /// Whether `nodes` is optional, and defaults to the hosts of another resource.
     pub inherits_nodes: bool,
-    /// Without the default.
+    /// The description of `delete_data`, without the sentence about its default.
     pub delete_data: &'a str,
 }
 

@@ -13,7 +13,7 @@ pub fn is_unset(secret: &Attr<String>) -> bool {
     secret.is_null() || secret.known().is_some_and(|text| text.trim().is_empty())
 }
 
-/// What each is called in messages, such as `s3.secret_access_key`.
+/// The missing secrets, each by its name in messages, such as `s3.secret_access_key`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Missing(Vec<String>);
 
@@ -24,7 +24,7 @@ impl Missing {
         self
     }
 
-    /// Such as `passphrase.value is not set`; `None` if all are.
+    /// A clause such as `passphrase.value is not set`, or `None` if no secret is missing.
     pub fn cause(&self) -> Option<String> {
         let verb = if self.0.len() == 1 { "is" } else { "are" };
         (!self.0.is_empty()).then(|| format!("{} {verb} not set", self.0.join(", ")))
@@ -34,7 +34,7 @@ impl Missing {
         Diagnostics(self.require().err().iter().map(Self::warn_of).collect())
     }
 
-    /// What a plan reports in place of the refusal of its apply.
+    /// Converts the error with which an apply would fail into the warning of its plan.
     pub fn warn_of(refusal: &Diagnostic) -> Diagnostic {
         let cause = refusal.cause.trim_end_matches(UNCHANGED);
         let detail = format!(

@@ -92,7 +92,7 @@ impl UnmanagedCluster<'_> {
     /// member.
     ///
     /// # Errors
-    /// A sentence that explains reason no configuration can be generated.
+    /// A sentence that explains why no configuration can be generated.
     pub fn config(&self) -> Result<Config, String> {
         let name = self.name();
         let (host, first, status) = self.members[0];
@@ -148,7 +148,8 @@ impl UnmanagedCluster<'_> {
         })
     }
 
-    /// `None` for the default, which only Debian's package makes unsafe.
+    /// The `data_dir` to configure. `None` selects the default, which is unsafe only on a host with
+    /// Debian's package.
     fn data_dir(&self) -> Option<String> {
         let members = || self.members.iter().map(|(_, member, _)| member);
         members()

@@ -148,7 +148,7 @@ pub fn check_member(
             format!("its host could not be observed ({why})"),
             "Bring the host back or replace it, and apply again.",
         ),
-        Some(Fact::Known(host)) => match fault(member, host) {
+        Some(Fact::Known(host)) => match administrator_fault(member, host) {
             Some(why) => (why, "Apply the etcd_cluster with admin_user = \"root\" first."),
             None => return,
         },
@@ -165,7 +165,7 @@ pub fn check_member(
         .hint(hint);
 }
 
-fn fault(member: &Member, host: &HostFacts) -> Option<String> {
+fn administrator_fault(member: &Member, host: &HostFacts) -> Option<String> {
     let path = &member.tls.certificate_file;
     let file = &member.configuration_file;
     let certificate = host.certificates.get(path);

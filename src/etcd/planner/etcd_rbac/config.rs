@@ -136,7 +136,7 @@ impl UserConfig {
 
 impl Config {
     /// Names the resource in diagnostics.
-    pub fn what(&self) -> String {
+    pub fn title(&self) -> String {
         match self.cluster.known().and_then(|cluster| cluster.name.known()) {
             Some(name) => format!("RBAC of cluster {name}"),
             None => "RBAC".to_owned(),

@@ -9,7 +9,7 @@ use super::{
 
 impl Config {
     /// Sets the arguments that describe `rules`.
-    pub fn describe(&mut self, rules: &Rules) {
+    pub fn set_from_rules(&mut self, rules: &Rules) {
         let user =
             |roles: &BTreeSet<String>| UserConfig::with_roles(roles.iter().map(String::as_str));
         let role = |permissions: &BTreeSet<Permission>| RoleConfig {

@@ -6,7 +6,7 @@ use planning::config::secret::check_password;
 use super::{Step, config::Config};
 use crate::config::secrets::Missing;
 
-/// bcrypt, which etcd hashes passwords with, accepts no more.
+/// etcd hashes passwords with bcrypt, which accepts at most this many bytes.
 const MAX_PASSWORD_BYTES: usize = 72;
 
 impl Config {

@@ -25,8 +25,8 @@ pub fn plan(desired: &Desired, observed: &Rules, applied: &Versions) -> Vec<Step
     for (name, roles) in &rules.users {
         let user = name.clone();
         let version = desired.password_versions.get(name);
-        let held = observed.users.get(name);
-        if held.is_none() {
+        let granted = observed.users.get(name);
+        if granted.is_none() {
             let has_password = version.is_some();
             steps.push(Step::CreateUser { user, has_password });
         } else if version != applied.get(name) {
@@ -35,7 +35,7 @@ pub fn plan(desired: &Desired, observed: &Rules, applied: &Versions) -> Vec<Step
                 None => Step::RemovePassword { user },
             });
         }
-        for role in roles.symmetric_difference(held.unwrap_or(&none)) {
+        for role in roles.symmetric_difference(granted.unwrap_or(&none)) {
             let user = name.clone();
             let role = role.clone();
             steps.push(if roles.contains(&role) {
@@ -57,7 +57,7 @@ pub fn plan(desired: &Desired, observed: &Rules, applied: &Versions) -> Vec<Step
 
 /// The steps that [`plan`] cannot derive, because etcd does not reveal passwords. A user that the
 /// plan announced as new may exist with any password, and so may every user of a restored backup.
-pub fn unobservable(
+pub fn unobservable_steps(
     desired: &Desired,
     observed: &Rules,
     announced: &[Step],
@@ -91,10 +91,10 @@ fn plan_role(
     if observed.is_none() {
         steps.push(Step::CreateRole { role: name.to_owned() });
     }
-    let held = || observed.into_iter().flatten();
+    let granted = || observed.into_iter().flatten();
     for permission in desired {
         let same_keys: Vec<&Permission> =
-            held().filter(|other| other.keys == permission.keys).collect();
+            granted().filter(|other| other.keys == permission.keys).collect();
         let role = name.to_owned();
         let permission = permission.clone();
         if same_keys.iter().any(|other| !permission.access.includes(other.access)) {
@@ -104,7 +104,7 @@ fn plan_role(
         }
     }
     for extra in
-        held().filter(|other| desired.iter().all(|permission| permission.keys != other.keys))
+        granted().filter(|other| desired.iter().all(|permission| permission.keys != other.keys))
     {
         let role = name.to_owned();
         let keys = extra.keys.clone();
@@ -196,10 +196,10 @@ mod tests {
         let announced = plan(&desired, &Rules::default(), &Versions::new());
         let removal = || Step::RemovePassword { user: "app".to_owned() };
         assert_eq!(
-            unobservable(&desired, &desired.rules, &announced, false),
+            unobservable_steps(&desired, &desired.rules, &announced, false),
             [removal(), Step::Enable]
         );
-        assert_eq!(unobservable(&desired, &desired.rules, &[], true), [removal()]);
-        assert_eq!(unobservable(&desired, &desired.rules, &[], false), []);
+        assert_eq!(unobservable_steps(&desired, &desired.rules, &[], true), [removal()]);
+        assert_eq!(unobservable_steps(&desired, &desired.rules, &[], false), []);
     }
 }

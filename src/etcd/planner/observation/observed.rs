@@ -44,8 +44,8 @@ pub struct Planned {
     /// The disruptions that it has announced.
     #[serde(default, skip_serializing_if = "Consent::is_empty")]
     pub consent: Consent,
-    /// Of its configuration, if the apply records a generation. Core applies `ignore_changes` only
-    /// to the configuration of a plan.
+    /// The digests of the plan's configuration, if the apply records a generation. Core applies
+    /// `ignore_changes` only to the configuration of a plan.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digests: Option<Digests>,
 }
@@ -63,7 +63,7 @@ impl Observed {
         Self { hosts, ..Self::default() }
     }
 
-    /// The same, with the period against which the hosts' clocks are checked.
+    /// A fresh observation, with the period against which the hosts' clocks are checked.
     pub fn during(hosts: Facts, period_ms: RangeInclusive<i64>) -> Self {
         Self { period_ms: Some(period_ms), ..Self::of(hosts) }
     }

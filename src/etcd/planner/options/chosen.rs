@@ -18,7 +18,7 @@ use crate::config::suggestion::nearest;
 pub struct Options(BTreeMap<&'static str, String>);
 
 impl Options {
-    /// Validates the option attributes and `extra_options`, and collects their problems.
+    /// Validates the option attributes and `extra_options`, and collects their diagnostics.
     pub(crate) fn read(
         config: &OptionsConfig,
         version: &Version,
@@ -28,7 +28,13 @@ impl Options {
         let already = diagnostics.0.len();
         for (attribute, option) in attributes() {
             if let Some(text) = config.attributes.get(attribute) {
-                options.take(option, attribute.into(), attribute.as_str(), text, diagnostics);
+                options.validate_and_set(
+                    option,
+                    attribute.into(),
+                    attribute.as_str(),
+                    text,
+                    diagnostics,
+                );
             }
         }
         let mut taken = BTreeMap::new();
@@ -36,7 +42,7 @@ impl Options {
             if name == "feature-gates" {
                 for gate in text.split(',') {
                     let (gate, text) = gate.split_once('=').unwrap_or((gate, ""));
-                    options.take_extra(
+                    options.validate_and_set_extra(
                         name,
                         gate.trim(),
                         text.trim(),
@@ -46,7 +52,7 @@ impl Options {
                     );
                 }
             } else {
-                options.take_extra(name, name, text, version, &mut taken, diagnostics);
+                options.validate_and_set_extra(name, name, text, version, &mut taken, diagnostics);
             }
         }
         // Check combinations only if each value is valid.
@@ -57,7 +63,7 @@ impl Options {
     }
 
     /// Accepts an option under any of its names. `key` is its key in `extra_options`.
-    fn take_extra<'a>(
+    fn validate_and_set_extra<'a>(
         &mut self,
         key: &'a str,
         name: &str,
@@ -88,14 +94,14 @@ impl Options {
                     diagnostics.error(place, "Duplicate option", detail);
                     return;
                 }
-                return self.take(option, place, key, text, diagnostics);
+                return self.validate_and_set(option, place, key, text, diagnostics);
             }
         };
         let detail = format!("{name}: {why}.");
         diagnostics.error(place, "Option is set by the provider", detail);
     }
 
-    fn take(
+    fn validate_and_set(
         &mut self,
         option: &'static EtcdOption,
         place: Path,
@@ -119,7 +125,7 @@ impl Options {
             Source::Attribute(_) => option.value,
             Source::Extra | Source::Provider => NUMBER,
         };
-        if let Some(limit) = limits.exceeded(&literal) {
+        if let Some(limit) = limits.violated_limit(&literal) {
             let default = option.default.map_or_else(String::new, |default| {
                 format!(" Remove it to use the default, {default}.")
             });

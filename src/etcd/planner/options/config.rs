@@ -22,7 +22,7 @@ pub struct OptionsConfig {
 }
 
 impl OptionsConfig {
-    /// Removes the options that a state that is behind may revert.
+    /// Removes the options that an outdated state is allowed to revert.
     pub(crate) fn drop_revertible(&mut self) {
         for (name, _) in attributes().filter(|(_, option)| REVERTIBLE.contains(&option.name)) {
             self.attributes.0.remove(name.as_str());

@@ -13,8 +13,8 @@ pub(crate) const GATEWAY: &str = "enable-grpc-gateway";
 
 type Texts = BTreeMap<String, String>;
 
-/// One spelling for each value, which `extra_options` accepts. A duration is an integer of
-/// nanoseconds in a configuration file, and a flag takes a boolean in any form of Go's
+/// Returns the canonical spelling of a value, which `extra_options` accepts. A duration is an
+/// integer of nanoseconds in a configuration file, and a flag takes a boolean in any form of Go's
 /// `strconv.ParseBool`.
 pub(crate) fn canonical(name: &str, value: &str) -> String {
     let spelled = match find(name).map(|option| option.value) {

@@ -32,8 +32,8 @@ impl Options {
     fn check_tls(&self, refuse: &mut impl FnMut(&str, &str, String)) {
         let suites = self.get("cipher-suites");
         let needs_tls_1_3 = self.get("tls-min-version").contains("TLS1.3");
-        let is_old = self.get("tls-max-version").contains("TLS1.2");
-        if needs_tls_1_3 && is_old {
+        let excludes_tls_1_3 = self.get("tls-max-version").contains("TLS1.2");
+        if needs_tls_1_3 && excludes_tls_1_3 {
             refuse(
                 "tls-min-version",
                 "Members cannot start with these TLS versions",
@@ -58,7 +58,7 @@ impl Options {
                      without one. Add {NEEDED_SUITE}."
                 );
                 refuse("cipher-suites", "Members cannot start with these cipher suites", detail);
-            } else if is_old && !suites.split(',').any(is_usable) {
+            } else if excludes_tls_1_3 && !suites.split(',').any(is_usable) {
                 let detail = format!(
                     "The members have ECDSA keys, these suites use RSA or CBC, and \
                      tls-max-version excludes TLS 1.3. Add {NEEDED_SUITE}."
@@ -77,7 +77,7 @@ impl Options {
             let Some(option) = find(name).filter(|option| option.source == Source::Extra) else {
                 continue;
             };
-            if let Some(limit) = option.value.exceeded(literal) {
+            if let Some(limit) = option.value.violated_limit(literal) {
                 let detail = format!(
                     "{literal} is not allowed: the value must be {limit}. {}",
                     option.about

@@ -124,7 +124,7 @@ impl Value {
     }
 
     /// Describes the limit that a value violates, if any.
-    pub(super) fn exceeded(self, literal: &str) -> Option<String> {
+    pub(super) fn violated_limit(self, literal: &str) -> Option<String> {
         let number: i128 = literal.parse().ok()?;
         let (min, max) = match self {
             Self::Number(min, max) => (min, max),

@@ -49,7 +49,11 @@ impl Delivery {
 
 /// The errors and warnings about the deliveries, by host. A majority must have the revocation, so
 /// that it survives every loss that the cluster survives.
-pub fn judge(cluster: &Name, serial: u64, deliveries: &BTreeMap<String, Delivery>) -> Diagnostics {
+pub fn check_deliveries(
+    cluster: &Name,
+    serial: u64,
+    deliveries: &BTreeMap<String, Delivery>,
+) -> Diagnostics {
     let hosts = |expected: &Delivery| -> Vec<&str> {
         let found = deliveries.iter().filter(|(_, found)| *found == expected);
         found.map(|(host, _)| host.as_str()).collect()
@@ -135,7 +139,8 @@ mod tests {
     fn errors(deliveries: [Delivery; 3]) -> Vec<bool> {
         let hosts = ["a", "b", "c"].map(str::to_owned);
         let cluster = Name::parse("k8s").expect("a name");
-        let diagnostics = judge(&cluster, 1, &hosts.into_iter().zip(deliveries).collect());
+        let diagnostics =
+            check_deliveries(&cluster, 1, &hosts.into_iter().zip(deliveries).collect());
         diagnostics.0.iter().map(model::Diagnostic::is_error).collect()
     }
 
@@ -155,7 +160,8 @@ mod tests {
     #[test]
     fn a_host_without_a_member_is_reported_with_the_serial_number() {
         let cluster = Name::parse("k8s").expect("a name");
-        let diagnostics = judge(&cluster, 255, &BTreeMap::from([("a".to_owned(), NoMember)]));
+        let diagnostics =
+            check_deliveries(&cluster, 255, &BTreeMap::from([("a".to_owned(), NoMember)]));
         let detail = &diagnostics.0[0].detail();
         assert!(detail.starts_with("Serial number 00000000000000ff was not revoked on a."));
     }

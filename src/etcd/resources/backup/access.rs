@@ -12,8 +12,8 @@ use crate::remote::hosts::Hosts;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Asks one of these hosts after another. The change is in effect already, so a failure is a
-/// warning.
+/// Asks these hosts in turn until one has saved the change. The change is in effect already, so a
+/// failure is a warning.
 pub(crate) async fn save(hosts: &Hosts, keys: Vec<&NodeKey>, name: &Name, id: &str) -> Diagnostics {
     let mut failure = None;
     for key in keys {
@@ -21,7 +21,7 @@ pub(crate) async fn save(hosts: &Hosts, keys: Vec<&NodeKey>, name: &Name, id: &s
         let call = hosts.call(key, "SaveAccess", rpc!(save_access, request));
         match timeout(TIMEOUT, call).await {
             Ok(Ok(saved)) if saved.schedules > 0 => return Diagnostics::new(),
-            // It has no schedule, or is not known to have one.
+            // The host has no schedule, or is not known to have one.
             Ok(Ok(_)) => {}
             Ok(Err(error)) if error.is_unreachable() => {}
             Ok(Err(error)) => failure = Some(error.line()),

@@ -40,7 +40,7 @@ pub(crate) fn check(block: &Attr<TalosConfig>) -> Diagnostics {
     diagnostics
 }
 
-/// The warning of a plan whose apply would sign a certificate.
+/// Warns if `ca_key` is not set, for a plan whose apply would sign a certificate.
 pub(crate) fn warn_without_key(block: &Attr<TalosConfig>) -> Diagnostics {
     block.known().map(|config| config.missing_secrets().warning()).unwrap_or_default()
 }

@@ -8,7 +8,7 @@ use std::{
 use host::{Architecture, HelperSource};
 use serde_json::{Map, Value, json};
 
-use super::{VERSION, place};
+use super::{VERSION, copy_atomically};
 
 /// Part of the source address that configurations name.
 const SOURCE: &str = "etcd-fleet/etcd";
@@ -20,7 +20,7 @@ const REGISTRIES: [&str; 2] = ["registry.opentofu.org", "registry.terraform.io"]
 /// The plugin directory that both CLIs search by default, relative to the user's home.
 const PLUGINS: &str = ".terraform.d/plugins";
 
-/// Why it could not be installed.
+/// Why the provider could not be installed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
     #[error(
@@ -110,7 +110,8 @@ fn platform(os: &str, architecture: &str) -> String {
 fn copy(directory: &Path) -> Result<(), Error> {
     let path = directory.join(format!("terraform-provider-etcd_v{VERSION}"));
     let own = env::current_exe();
-    own.and_then(|own| place(&own, &path, 0o755)).map_err(|source| Error::File { path, source })
+    own.and_then(|own| copy_atomically(&own, &path, 0o755))
+        .map_err(|source| Error::File { path, source })
 }
 
 /// Lists the installed versions in the JSON files of a provider mirror.

@@ -13,7 +13,7 @@ use semver::Version;
 
 use super::{
     arguments::{HostArchitecture, MirrorArguments},
-    place,
+    copy_atomically,
 };
 use crate::download::{
     self, Architecture, Downloads, Project, Release,
@@ -75,7 +75,7 @@ pub(super) fn run(arguments: &MirrorArguments) -> Result<String, Error> {
             .map_err(Error::Download)?;
         let path = directory.join(release.mirror_path());
         // Readable by a web server, and by other users of this machine.
-        place(&archive.path, &path, 0o644).map_err(failed(&path))?;
+        copy_atomically(&archive.path, &path, 0o644).map_err(failed(&path))?;
         let line = format!("{}  {}\n", archive.sha256, release.file_name());
         let sums = directory.join(release.mirror_checksum_path());
         record_checksum(&sums, &release.file_name(), &line).map_err(failed(&sums))?;

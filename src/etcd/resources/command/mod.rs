@@ -139,7 +139,7 @@ fn fail(text: &str, exit_code: u8) -> ExitCode {
 }
 
 /// Copies a file atomically, replacing the destination. `from` and `to` may be the same file.
-fn place(from: &Path, to: &Path, mode: u32) -> io::Result<()> {
+fn copy_atomically(from: &Path, to: &Path, mode: u32) -> io::Result<()> {
     let directory = to.parent().unwrap_or_else(|| Path::new("."));
     fs::create_dir_all(directory)?;
     let mut file = NamedTempFile::new_in(directory)?;

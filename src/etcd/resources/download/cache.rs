@@ -14,14 +14,14 @@ use sha2::{Digest, Sha256};
 use super::{Archive, Error, ExpectedChecksum, retries::Retries, source};
 
 /// Several times the size of the largest release.
-const ARCHIVE_MIB: usize = 256;
+const MAX_ARCHIVE_MIB: usize = 256;
 
 /// The file name prefix of incomplete downloads.
-const PARTIAL: &str = ".tmp";
+const PARTIAL_PREFIX: &str = ".tmp";
 
 /// SHA-256 of a file, lower-case hex.
 pub(super) fn sha256(path: &Path) -> io::Result<String> {
-    let mut file = input::open(path, (ARCHIVE_MIB as u64) << 20)?;
+    let mut file = input::open(path, (MAX_ARCHIVE_MIB as u64) << 20)?;
     let mut hasher = Sha256::new();
     let mut buffer = vec![0; 256 * 1024];
     loop {
@@ -53,7 +53,7 @@ impl LockedArchive {
             lock.lock().map_err(failed)?;
             // Leftovers of killed downloads.
             for entry in std::fs::read_dir(&directory).map_err(failed)?.flatten() {
-                if entry.file_name().to_string_lossy().starts_with(PARTIAL) {
+                if entry.file_name().to_string_lossy().starts_with(PARTIAL_PREFIX) {
                     std::fs::remove_file(entry.path()).map_err(failed)?;
                 }
             }
@@ -67,7 +67,7 @@ impl LockedArchive {
         &self.path
     }
 
-    /// Downloads `url` into the slot. The file is kept only if it has the expected hash.
+    /// Downloads `url` into the cache entry. The file is kept only if it has the expected hash.
     pub(super) async fn fill(
         &self,
         client: &reqwest::Client,
@@ -92,8 +92,10 @@ impl LockedArchive {
         let failed = |source| Error::File { path: self.path.clone(), source };
         let mut response = source::send_request(client, Method::GET, url).await?;
         let directory = self.path.parent().expect("a slot has a parent directory");
-        let mut file =
-            tempfile::Builder::new().prefix(PARTIAL).tempfile_in(directory).map_err(failed)?;
+        let mut file = tempfile::Builder::new()
+            .prefix(PARTIAL_PREFIX)
+            .tempfile_in(directory)
+            .map_err(failed)?;
         let mut hasher = Sha256::new();
         let cut = |error| source::failed(url, error);
         let name = url.rsplit('/').next().unwrap_or_default();
@@ -102,8 +104,8 @@ impl LockedArchive {
         let total = response.content_length();
         while let Some(chunk) = response.chunk().await.map_err(cut)? {
             length += chunk.len();
-            if length > ARCHIVE_MIB << 20 {
-                return Err(Error::TooLarge { place: url.to_owned(), limit_mib: ARCHIVE_MIB });
+            if length > MAX_ARCHIVE_MIB << 20 {
+                return Err(Error::TooLarge { place: url.to_owned(), limit_mib: MAX_ARCHIVE_MIB });
             }
             progress.at(length as u64, total);
             hasher.update(&chunk);

@@ -227,8 +227,8 @@ impl Downloads {
         Arc::clone(transfers.entry(release.file_name()).or_default())
     }
 
-    /// The checksum that the archive must have: `expected`, or else the one in the source's
-    /// checksum file. That file is read once, so that all hosts get the same archive.
+    /// The checksum that the archive must have: `desired`, or else the one in the source's checksum
+    /// file. That file is read once, so that all hosts get the same archive.
     pub(crate) async fn checksum(
         &self,
         release: &Release,

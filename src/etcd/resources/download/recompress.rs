@@ -16,7 +16,8 @@ use tokio::{net::unix::pipe, task::JoinHandle};
 
 use super::{Archive, Error};
 
-/// One core compresses faster than a link of 20 Mbit/s sends. Higher levels do not.
+/// At this level, one core compresses faster than a link of 20 Mbit/s sends. At higher levels, it
+/// does not.
 const LEVEL: i32 = 9;
 /// 128 MiB spans the dictionary and an archive, and is the largest window that a decoder accepts by
 /// default.

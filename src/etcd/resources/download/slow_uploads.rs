@@ -10,8 +10,8 @@ use std::{
 
 use model::{Diagnostics, Path};
 
-/// An archive takes a few seconds on a LAN.
-const SLOW: Duration = Duration::from_secs(20);
+/// An upload that takes this long is slow. On a LAN, an archive takes a few seconds.
+const SLOW_THRESHOLD: Duration = Duration::from_secs(20);
 
 #[derive(Debug, Default)]
 pub(crate) struct SlowUploads {
@@ -26,7 +26,7 @@ impl SlowUploads {
 
     /// Records how long an upload took.
     pub(crate) fn record(&self, elapsed: Duration) {
-        if elapsed >= SLOW {
+        if elapsed >= SLOW_THRESHOLD {
             self.first.get_or_init(|| elapsed);
         }
     }

@@ -58,10 +58,10 @@ impl Source {
 }
 
 /// Tolerates a slow mirror, but not a stalled one.
-const SILENCE: Duration = Duration::from_secs(30);
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) fn client() -> Result<reqwest::Client, http::Error> {
-    http::client(SILENCE, None)
+    http::client(STALL_TIMEOUT, None)
 }
 
 /// Checks that `url` exists.
@@ -76,17 +76,17 @@ pub(super) async fn head(client: &reqwest::Client, url: &str) -> Result<(), Erro
 }
 
 /// Far larger than any release's checksum file.
-const TEXT_MIB: usize = 1;
+const MAX_TEXT_MIB: usize = 1;
 
 /// The text at `url`.
 pub(super) async fn text(client: &reqwest::Client, url: &str) -> Result<String, Error> {
     let mut retries = Retries::new();
     loop {
         let text = match send_request(client, Method::GET, url).await {
-            Ok(response) => match http::beginning(response, TEXT_MIB << 20).await {
+            Ok(response) => match http::beginning(response, MAX_TEXT_MIB << 20).await {
                 (text, End::Whole) => Ok(planner::text::decode(text)),
                 (_, End::Cut) => {
-                    Err(Error::TooLarge { place: url.to_owned(), limit_mib: TEXT_MIB })
+                    Err(Error::TooLarge { place: url.to_owned(), limit_mib: MAX_TEXT_MIB })
                 }
                 (_, End::Broken(error)) => Err(failed(url, error)),
             },

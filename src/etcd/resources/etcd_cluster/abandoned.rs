@@ -24,7 +24,10 @@ use crate::{
 };
 
 /// Reconstructs a cluster's configuration and hosts from its registration at the CA.
-fn registered(context: &Arc<Context>, consumer: &Consumer) -> Option<(Config, Target<Desired>)> {
+fn from_registration(
+    context: &Arc<Context>,
+    consumer: &Consumer,
+) -> Option<(Config, Target<Desired>)> {
     let record = serde_json::from_str(&consumer.record).ok()?;
     let mut state = json::from_json(&record, &Config::block().ty()).ok()?;
 
@@ -38,24 +41,24 @@ fn registered(context: &Arc<Context>, consumer: &Consumer) -> Option<(Config, Ta
 /// Whether a cluster's creation is unfinished and never reached quorum, so that it does not need
 /// the CA.
 pub(crate) async fn is_abandoned(context: &Arc<Context>, consumer: &Consumer) -> bool {
-    let Some((state, target)) = registered(context, consumer) else {
+    let Some((state, target)) = from_registration(context, consumer) else {
         return false;
     };
-    let left = abandoned(&target.hosts, &target.desired, &state).await;
+    let left = observe_if_abandoned(&target.hosts, &target.desired, &state).await;
     left.is_some()
 }
 
 /// Whether a cluster's creation has finished on none of its hosts. The register has no SSH
 /// settings, so if those are needed, the hosts that it shares with its CA must show that.
 pub(crate) async fn is_being_created(ca: &Hosts, consumer: &Consumer) -> bool {
-    let Some((_, target)) = registered(ca.context(), consumer) else {
+    let Some((_, target)) = from_registration(ca.context(), consumer) else {
         return false;
     };
-    let (mut facts, failures) = records(&target.hosts, &target.desired).await;
+    let (mut facts, failures) = observe_cluster_records(&target.hosts, &target.desired).await;
     let is_unreachable = failures.iter().any(HostError::is_unreachable);
     facts.retain(|key, _| failures.iter().all(|error| error.key() != Some(key)));
     if facts.is_empty() {
-        (facts, _) = records(ca, &target.desired).await;
+        (facts, _) = observe_cluster_records(ca, &target.desired).await;
         facts.retain(|_, fact| {
             fact.known().is_some_and(|host| host.owner.is_some() || host.journal.is_some())
         });
@@ -63,13 +66,13 @@ pub(crate) async fn is_being_created(ca: &Hosts, consumer: &Consumer) -> bool {
     !is_unreachable && !facts.is_empty() && is_in_progress(&facts, &consumer.id)
 }
 
-async fn records(hosts: &Hosts, desired: &Desired) -> (Facts, Vec<HostError>) {
+async fn observe_cluster_records(hosts: &Hosts, desired: &Desired) -> (Facts, Vec<HostError>) {
     observe_records(hosts, &names::owner(&desired.name), PROBE_TIMEOUT).await
 }
 
-/// Returns the hosts of a registered cluster that still have it, or that answer and cannot be
-/// inspected; and then those that are unreachable. The hosts of `successor` and of its state are
-/// left to the checks that have their SSH settings.
+/// Returns two lists of the hosts of a registered cluster. The first has the hosts that still have
+/// the cluster, or that answer but cannot be inspected. The second has the unreachable hosts. The
+/// hosts of `successor` and of its state are left to the checks that have their SSH settings.
 pub(super) async fn probe_hosts(
     context: &Arc<Context>,
     consumer: &Consumer,
@@ -77,13 +80,15 @@ pub(super) async fn probe_hosts(
 ) -> (Vec<String>, Vec<String>) {
     let mut survivors = Vec::new();
     let mut unreachable = Vec::new();
-    let Some((state, _)) = registered(context, consumer) else { return (survivors, unreachable) };
+    let Some((state, _)) = from_registration(context, consumer) else {
+        return (survivors, unreachable);
+    };
     let lost = successor.change.predecessor.iter().flat_map(|lost| &lost.hosts);
     let known: Vec<&String> = successor.nodes.values().map(|node| &node.host).chain(lost).collect();
     let mut nodes = state.common.nodes.entries;
     nodes.retain(|_, node| !known.contains(&&node.host));
     let Ok(hosts) = Hosts::new(context, &nodes) else { return (survivors, unreachable) };
-    let (facts, failures) = records(&hosts, successor).await;
+    let (facts, failures) = observe_cluster_records(&hosts, successor).await;
     let refuses =
         |key| failures.iter().any(|error| error.key() == Some(key) && !error.is_unreachable());
     for (key, fact) in &facts {
@@ -101,7 +106,7 @@ pub(super) async fn probe_hosts(
 
 /// Whether a cluster has moved to another CA without deregistering from this one.
 pub(crate) async fn has_left(context: &Arc<Context>, consumer: &Consumer) -> bool {
-    let Some((state, target)) = registered(context, consumer) else {
+    let Some((state, target)) = from_registration(context, consumer) else {
         return false;
     };
     let limit = state.common.timeouts.limit(Operation::Read);
@@ -116,16 +121,16 @@ pub(crate) async fn remove_unfinished(
     ca: &Hosts,
     consumer: &Consumer,
 ) -> Option<Diagnostics> {
-    let (mut state, target) = registered(context, consumer)?;
+    let (mut state, target) = from_registration(context, consumer)?;
     // Members that are down may have had quorum without recording it, so their data is only ever
     // moved aside.
     state.common.delete_data = false.into();
     let Target { hosts, desired, .. } = &target;
-    let observed = abandoned(hosts, desired, &state).await?;
+    let observed = observe_if_abandoned(hosts, desired, &state).await?;
     let owner = names::owner(&desired.name);
     let (locked, _) = session::lock_reached(hosts, &owner, &observed.hosts).await.ok()?;
     // An apply that held the lock may have completed the cluster meanwhile.
-    if abandoned(hosts, desired, &state).await.is_none() {
+    if observe_if_abandoned(hosts, desired, &state).await.is_none() {
         locked.release().await;
         return None;
     }
@@ -146,7 +151,11 @@ pub(crate) async fn remove_unfinished(
 
 /// The observed state of a cluster, if all hosts responded and its creation is unfinished and never
 /// reached quorum.
-async fn abandoned(hosts: &Hosts, desired: &Desired, state: &Config) -> Option<Observed> {
+async fn observe_if_abandoned(
+    hosts: &Hosts,
+    desired: &Desired,
+    state: &Config,
+) -> Option<Observed> {
     let limit = state.common.timeouts.limit(Operation::Read);
     let (facts, _) = observe::all(hosts, desired, limit).await;
     let observed = Observed::of(facts);

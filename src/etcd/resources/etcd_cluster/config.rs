@@ -9,7 +9,7 @@ use planner::{
 
 use crate::{config::issuer_handle, on_hosts::Read, x509::root_certificate};
 
-/// Reads a configuration, plan or state. `diagnostics` has the problems of its decoding.
+/// Reads a configuration, plan or state. `diagnostics` has the diagnostics of its decoding.
 pub(super) fn read(
     config: &Config,
     archives: &Archives,

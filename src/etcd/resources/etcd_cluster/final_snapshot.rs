@@ -79,7 +79,7 @@ pub(super) async fn take(
     let taken = snapshot::take(&target.hosts, handle, &to, None, None, FINAL_NAME).await;
     let location = match taken {
         Ok(taken) => taken.location,
-        Err(error) => earlier(target, &to, state).await.ok_or_else(|| {
+        Err(error) => earlier_snapshot_location(target, &to, state).await.ok_or_else(|| {
             let summary = format!("Cluster {name} was not destroyed: the final snapshot failed");
             let mut failed = error.diagnostic(summary);
             failed.add_line(
@@ -98,7 +98,11 @@ pub(super) async fn take(
 }
 
 /// The location of the snapshot of an interrupted destroy, if the planner accepts one.
-async fn earlier(target: &Target<Desired>, to: &Destination, state: &Config) -> Option<String> {
+async fn earlier_snapshot_location(
+    target: &Target<Desired>,
+    to: &Destination,
+    state: &Config,
+) -> Option<String> {
     let limit = state.common.timeouts.limit(Operation::Read);
     let (facts, _) = observe::all(&target.hosts, &target.desired, limit).await;
     if needs_new_final_snapshot(&Observed::of(facts)) {

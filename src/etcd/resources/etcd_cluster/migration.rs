@@ -36,7 +36,7 @@ pub(super) async fn query(target: &Target<Desired>, stage: Stage, view: &mut Vie
 /// Records for the other resources of this run that it removes the old members.
 pub(super) fn note_cutover(context: &Context, desired: &Desired) {
     if desired.change.is_cutover {
-        context.names.take(When::Planned, &cutover(&desired.id), [""]);
+        context.names.take(When::Planned, &marker_name(&desired.id), [""]);
     }
 }
 
@@ -44,10 +44,10 @@ pub(super) fn note_cutover(context: &Context, desired: &Desired) {
 /// argument.
 pub(crate) fn is_cutover_planned(context: &Context, cluster: &ClusterHandle) -> bool {
     let id = cluster.id.known();
-    id.is_some_and(|id| context.names.has(When::Planned, &cutover(id)))
+    id.is_some_and(|id| context.names.has(When::Planned, &marker_name(id)))
 }
 
-fn cutover(id: &str) -> String {
+fn marker_name(id: &str) -> String {
     format!("cutover of cluster {id}")
 }
 

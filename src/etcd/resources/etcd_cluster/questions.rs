@@ -48,9 +48,11 @@ pub(super) async fn query(
     let Target { hosts, desired, .. } = target;
     for question in questions(stage, view) {
         match question {
-            Question::Releases => offered(target, &view.observed.hosts, diagnostics).await,
+            Question::Releases => {
+                check_releases_available(target, &view.observed.hosts, diagnostics).await
+            }
             Question::Registration => {
-                view.answers.registered = registered(target, diagnostics).await;
+                view.answers.registered = find_registration(target, diagnostics).await;
             }
             Question::Copies => {
                 Box::pin(copies::add(hosts, desired, &mut view.observed, Buckets::Skipped)).await;
@@ -58,14 +60,16 @@ pub(super) async fn query(
             Question::Leftovers => query_leftovers(target, view).await,
             Question::Access => {
                 let request = |_: &_| observe::access(desired.options.token_files(), &desired.user);
-                view.answers.access = Some(answers(target, request).await);
+                view.answers.access = Some(probe_reachable_hosts(target, request).await);
             }
             Question::Sizes => {
-                let sizes = answers(target, |key| observe::request(desired, key)).await;
+                let sizes =
+                    probe_reachable_hosts(target, |key| observe::request(desired, key)).await;
                 view.answers.sizes = Some(sizes);
             }
             Question::PortProbes => {
-                let mut places = answers(target, |key| observe::places(desired, key)).await;
+                let mut places =
+                    probe_reachable_hosts(target, |key| observe::places(desired, key)).await;
                 peer_probe::add(hosts, desired, &mut places.hosts).await;
                 view.answers.port_probes = Some(places);
             }
@@ -84,7 +88,7 @@ pub(super) async fn query_ca(target: &Target<Desired>, stage: Stage) -> (Answers
     let mut warnings = Diagnostics::new();
     // A CA that does not exist yet has no consumers.
     if stage == Stage::Creation || target.desired.issuer.fingerprint.is_some() {
-        answers.registered = registered(target, &mut warnings).await;
+        answers.registered = find_registration(target, &mut warnings).await;
         let issuer = &target.desired.issuer;
         let is_planned = authorities::planned(target.hosts.context(), issuer).is_some();
         // The same apply may restore the CA, whose own plan reports its state.
@@ -101,7 +105,10 @@ pub(super) async fn query_ca(target: &Target<Desired>, stage: Stage) -> (Answers
 
 /// The consumer that holds the cluster's name at its CA. Warns if a CA that should exist is
 /// unreachable, because the issuer may be a placeholder.
-async fn registered(target: &Target<Desired>, diagnostics: &mut Diagnostics) -> Option<Registered> {
+async fn find_registration(
+    target: &Target<Desired>,
+    diagnostics: &mut Diagnostics,
+) -> Option<Registered> {
     let desired = &target.desired;
     if target.ca.context().logins.is_read_only() {
         // The apply asks with the full login.
@@ -155,7 +162,7 @@ async fn query_leftovers(target: &Target<Desired>, view: &mut View) {
 }
 
 /// The responses of the hosts that are reachable.
-async fn answers(
+async fn probe_reachable_hosts(
     target: &Target<Desired>,
     request: impl Fn(&NodeKey) -> ObserveRequest,
 ) -> Observed {
@@ -167,7 +174,11 @@ async fn answers(
 }
 
 /// Checks that the version is available for the architectures of the observed hosts.
-async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Diagnostics) {
+async fn check_releases_available(
+    target: &Target<Desired>,
+    facts: &Facts,
+    diagnostics: &mut Diagnostics,
+) {
     let desired = &target.desired;
     let context = target.hosts.context();
     let observed = architectures(facts);

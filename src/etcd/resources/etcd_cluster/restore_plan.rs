@@ -82,7 +82,7 @@ pub(super) async fn query(
     }
     let subject = || Subject { name, lineage: lineage(&view.desired, &view.observed) };
     if view.desired.change.predecessor.is_some() && chosen != restore.from {
-        // The recovery can continue without it.
+        // A failure is ignored, because the recovery can continue without the configured backup.
         view.answers.configured_backup = match restore.source_disk() {
             Some(source) => Some(source.to_string()),
             None => {
@@ -100,7 +100,7 @@ pub(super) async fn query(
             return;
         }
     };
-    // A creation resolves it before its first step, and an update in the step that restores.
+    // A creation resolves `latest` before its first step, and an update in the step that restores.
     view.answers.is_backup_moving = is_moving(&block, &chosen) && stage != Stage::Creation;
     if is_new {
         let of_snapshot = found.manifest.iter().flat_map(|manifest| &manifest.revoked);

@@ -9,13 +9,13 @@ pub(super) fn note(context: &Context, config: &Config) {
     if let Some(name) = config.common.name.known()
         && !config.restore.is_null()
     {
-        context.names.take(When::Planned, &claim(name), [""]);
+        context.names.take(When::Planned, &marker_name(name), [""]);
     }
 }
 
-/// Whether the `cluster` argument of another resource refers to such a cluster.
+/// Whether the `cluster` argument of another resource refers to a cluster that this run restores.
 pub(crate) fn is_restored(context: &Context, cluster: &ClusterHandle) -> bool {
-    cluster.name.known().is_some_and(|name| context.names.has(When::Planned, &claim(name)))
+    cluster.name.known().is_some_and(|name| context.names.has(When::Planned, &marker_name(name)))
 }
 
 /// Notes that the plan has warned that the saved users and roles of this cluster are unusable.
@@ -27,6 +27,6 @@ pub(super) fn are_lost_rules_announced(context: &Context, name: &Name) -> bool {
     context.names.has(When::Planned, &format!("lost rules {name}"))
 }
 
-fn claim(name: &str) -> String {
+fn marker_name(name: &str) -> String {
     format!("restored cluster {name}")
 }

@@ -12,19 +12,21 @@ pub(super) fn note(context: &Context, planned: &Config) {
         && planned.join_endpoints.is_null()
         && matches!(planned.take_over, Attr::Null | Attr::Known(false))
     {
-        context.names.take(When::Planned, &claim(name), [""]);
+        context.names.take(When::Planned, &marker_name(name), [""]);
     }
 }
 
-/// Whether the `cluster` argument of another resource refers to such a cluster. Core plans that
-/// resource again during the apply, when the cluster already has its ID.
+/// Whether the `cluster` argument of another resource refers to a cluster that this run creates
+/// without data. Core plans that resource again during the apply, when the cluster already has its
+/// ID.
 pub(crate) fn is_unused(context: &Context, cluster: &ClusterHandle) -> bool {
     cluster.name.known().is_some_and(|name| {
         let is_created = context.names.has(When::Created, &format!("etcd_cluster/{name}"));
-        context.names.has(When::Planned, &claim(name)) && (cluster.id.is_unknown() || is_created)
+        context.names.has(When::Planned, &marker_name(name))
+            && (cluster.id.is_unknown() || is_created)
     })
 }
 
-fn claim(name: &str) -> String {
+fn marker_name(name: &str) -> String {
     format!("empty cluster {name}")
 }

@@ -140,7 +140,7 @@ fn is_additional(name: &str, node: &NodeConfig) -> bool {
 impl Adoption<'_> {
     /// Whether a resource takes this CA over already, for another cluster or since an earlier
     /// apply.
-    pub(super) fn is_done_by(&self, resource: &Recorded) -> bool {
+    pub(super) fn is_managed_by(&self, resource: &Recorded) -> bool {
         let active = self.nodes[0];
         etcd_step_ca::Config::of(&resource.values).take_over_unit.as_deref()
             == Some(active.unit.as_str())
@@ -149,7 +149,7 @@ impl Adoption<'_> {
 
     /// Adds the arguments with which the cluster's clients keep working after the members get new
     /// certificates.
-    pub(super) fn keep_clients(&self, cluster: &mut Config) {
+    pub(super) fn keep_clients_working(&self, cluster: &mut Config) {
         cluster.verify_client_name = false.into();
         if !self.server_sans.is_empty() {
             cluster.server_sans = self.server_sans.iter().cloned().collect();

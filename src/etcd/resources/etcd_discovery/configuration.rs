@@ -81,7 +81,8 @@ fn is_configurable(attribute: &Attribute) -> bool {
     attribute.mode != Mode::Computed && !attribute.write_only
 }
 
-/// A reference to the attribute of another discovered resource, if the value came from resource.
+/// A reference to the attribute of another discovered resource, if the value came from that
+/// resource.
 fn reference(name: &str, value: &Value, all: &[Recorded]) -> Option<String> {
     let of_kind = |kind| all.iter().filter(move |resource| resource.kind == kind);
     let resource = if name == IssuerHandle::ATTRIBUTE.as_str() {

@@ -28,7 +28,7 @@ use crate::{
 pub(crate) struct Inventory {
     /// The resources in the ledgers, each after the resources that it refers to.
     pub(super) managed: Vec<Recorded>,
-    /// Each with its host.
+    /// The unmanaged members, each with its host.
     pub(super) unmanaged_members: Vec<(String, UnmanagedMember)>,
     /// One description for each CA.
     pub(super) unmanaged_cas: BTreeSet<String>,
@@ -54,7 +54,7 @@ impl Inventory {
         let mut inventory = Self::default();
         inventory.inspect(access, hosts).await;
         loop {
-            let others = inventory.managed.iter().flat_map(Recorded::neighbours);
+            let others = inventory.managed.iter().flat_map(Recorded::referenced_hosts);
             let others = others.chain(undiscovered_hosts(&inventory.unmanaged_members));
             let others: BTreeSet<String> =
                 others.filter(|host| !inspected.contains(host)).collect();

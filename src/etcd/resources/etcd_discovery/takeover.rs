@@ -27,7 +27,7 @@ pub(super) fn add_resources(
         return;
     };
     let is_its_ca =
-        |resource: &Recorded| adoption.is_some_and(|adoption| adoption.is_done_by(resource));
+        |resource: &Recorded| adoption.is_some_and(|adoption| adoption.is_managed_by(resource));
     let mut name = config.common.name.or_default();
     let mut number = 1;
     while all.iter().any(|other| {
@@ -65,7 +65,7 @@ pub(super) fn add_resources(
     cluster.common.name = name.into();
     cluster.issuer = handle(&ca).into();
     if let Some(adoption) = adoption {
-        adoption.keep_clients(&mut cluster);
+        adoption.keep_clients_working(&mut cluster);
     }
     all.push(generated(Desired::KIND, &cluster.common, cluster.to_value()));
 }

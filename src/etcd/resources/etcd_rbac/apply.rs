@@ -9,7 +9,7 @@ use model::{Diagnostic, Diagnostics};
 use planner::{
     etcd_rbac::{
         Config, Desired, Rules, Step, check_announced, check_cluster_version, needs_all_members,
-        plan, unobservable,
+        plan, unobservable_steps,
     },
     name::NodeKey,
 };
@@ -24,7 +24,7 @@ use crate::etcd_cluster::migration::is_cutover_planned;
 
 /// One round is enough, unless something else changes users or roles at the same time.
 const MAX_ROUNDS: usize = 3;
-const RESUMES: &str =
+const RESUME_NOTE: &str =
     "Completed steps stay in effect, and the next apply performs the remaining ones.";
 
 pub(super) struct Run<'a> {
@@ -42,7 +42,7 @@ pub(super) struct Progress {
     /// The waves since the last failure.
     rounds: usize,
     last_failure: String,
-    /// As last observed.
+    /// The rules as last observed.
     rules: Rules,
 }
 
@@ -77,7 +77,7 @@ impl Work for Run<'_> {
         Box::pin(async move {
             let read = self.members.read().await;
             let (node, observed) =
-                read.map_err(|error| self.failed("read users and roles", error))?;
+                read.map_err(|error| self.classify_failure("read users and roles", error))?;
             let rounds = lock_ignoring_poison(&self.progress).rounds;
             let applied = match rounds {
                 0 => &self.baseline.applied,
@@ -87,7 +87,7 @@ impl Work for Run<'_> {
             let mut steps = differences.clone();
             if rounds == 0 {
                 let announced = self.baseline.steps(self.desired);
-                steps.extend(unobservable(
+                steps.extend(unobservable_steps(
                     self.desired,
                     &observed.rules,
                     &announced,
@@ -98,7 +98,7 @@ impl Work for Run<'_> {
             }
             if let Some(first) = steps.first() {
                 if rounds == MAX_ROUNDS {
-                    return Err(Failure::Permanent(self.not_persistent(first).into()));
+                    return Err(Failure::Permanent(self.not_persistent_error(first).into()));
                 }
                 self.check_version(first, &steps, &observed.cluster_version)?;
                 self.check(&differences).await.map_err(Failure::Permanent)?;
@@ -118,8 +118,8 @@ impl Work for Run<'_> {
         Request { step, node, .. }: &'a Request,
     ) -> BoxFuture<'a, Result<Ensure, Failure>> {
         Box::pin(async move {
-            let taken = self.members.take(node, step, self.config).await;
-            taken.map_err(|error| self.failed(&step.to_string(), error))?;
+            let taken = self.members.perform_step(node, step, self.config).await;
+            taken.map_err(|error| self.classify_failure(&step.to_string(), error))?;
             Ok(Ensure::Updated)
         })
     }
@@ -146,8 +146,8 @@ impl Work for Run<'_> {
 }
 
 impl Run<'_> {
-    /// Returns the rules as last observed.
-    pub(super) async fn finish(&self, limit: Duration) -> Result<Rules, Diagnostics> {
+    /// Performs steps until none is left, and returns the rules as last observed.
+    pub(super) async fn converge(&self, limit: Duration) -> Result<Rules, Diagnostics> {
         let stop = &self.members.hosts.context().stop;
         let limits = Limits { timeout: limit, stop: stop.subscribe() };
         // The executor does not abort an observation, at the deadline or when it is canceled.
@@ -166,14 +166,14 @@ impl Run<'_> {
             )) => return Err(diagnostics),
             _ => format!("timed out after {} s", limit.as_secs()),
         };
-        let summary = format!("{}: the apply {why}", self.config.what());
-        Err(Diagnostic::error(summary, progress.last_failure + RESUMES).into())
+        let summary = format!("{}: the apply {why}", self.config.title());
+        Err(Diagnostic::error(summary, progress.last_failure + RESUME_NOTE).into())
     }
 
     /// Classifies a failure, and records it if the run continues.
-    fn failed(&self, action: &str, error: HostError) -> Failure {
+    fn classify_failure(&self, action: &str, error: HostError) -> Failure {
         if self.members.hosts.retry(&error) == Retry::Permanent {
-            let summary = format!("{}: cannot {action}", self.config.what());
+            let summary = format!("{}: cannot {action}", self.config.title());
             return Failure::Permanent(error.diagnostic(summary).into());
         }
         let mut progress = lock_ignoring_poison(&self.progress);
@@ -183,11 +183,12 @@ impl Run<'_> {
         Failure::Transient(error)
     }
 
-    fn not_persistent(&self, first: &Step) -> Diagnostic {
+    fn not_persistent_error(&self, first: &Step) -> Diagnostic {
         Diagnostic::error(
-            format!("{}: the changes do not persist", self.config.what()),
+            format!("{}: the changes do not persist", self.config.title()),
             format!(
-                "After {MAX_ROUNDS} attempts, the provider would still have to {first}. {RESUMES}"
+                "After {MAX_ROUNDS} attempts, the provider would still have to {first}. \
+                 {RESUME_NOTE}"
             ),
         )
         .with_hint("Make sure that nothing else manages the users and roles of this cluster.")
@@ -195,7 +196,7 @@ impl Run<'_> {
 
     fn check_version(&self, first: &Step, steps: &[Step], version: &str) -> Result<(), Failure> {
         let mut diagnostics = Diagnostics::default();
-        check_cluster_version(&self.config.what(), steps, version, &mut diagnostics);
+        check_cluster_version(&self.config.title(), steps, version, &mut diagnostics);
         if !diagnostics.has_errors() {
             return Ok(());
         }
@@ -204,7 +205,7 @@ impl Run<'_> {
         }
         // The cluster version rises a few seconds after the last old member has left.
         let why = format!("the cluster version stays {version} until all members are up");
-        Err(self.failed(&first.to_string(), HostError::NotYet(why)))
+        Err(self.classify_failure(&first.to_string(), HostError::NotYet(why)))
     }
 
     async fn check(&self, steps: &[Step]) -> Result<(), Diagnostics> {
@@ -212,7 +213,7 @@ impl Run<'_> {
         let mut diagnostics = Diagnostics::default();
         if !self.baseline.is_restored {
             check_announced(
-                &self.config.what(),
+                &self.config.title(),
                 steps,
                 &announced,
                 self.baseline.is_creation,

@@ -42,7 +42,7 @@ pub(super) struct Members {
 }
 
 impl Members {
-    /// From a plan or state whose `cluster` and `nodes` are known.
+    /// Reads the cluster and its hosts from a plan or state whose `cluster` and `nodes` are known.
     pub(super) fn of(context: &Arc<Context>, values: &Config) -> Result<Self, Diagnostics> {
         let mut diagnostics = values.nodes.check();
         match cluster_handle::identify(&values.cluster, &mut diagnostics) {
@@ -54,7 +54,7 @@ impl Members {
     }
 
     /// Gives up quickly on each host but the last, because any one of them can answer.
-    pub(super) fn hurried(mut self) -> Self {
+    pub(super) fn with_brief_patience(mut self) -> Self {
         let last = self.hosts.keys().last().cloned();
         self.hosts.set_patience(host::Patience::BriefOnce, |key| Some(key) != last.as_ref());
         self
@@ -121,7 +121,7 @@ impl Members {
     }
 
     /// Performs a step on the host of `key`. `config` has the passwords.
-    pub(super) async fn take(
+    pub(super) async fn perform_step(
         &self,
         key: &NodeKey,
         step: &Step,

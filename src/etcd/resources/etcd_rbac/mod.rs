@@ -80,7 +80,7 @@ impl Resource<Config> for EtcdRbac {
                     current.state.reports.status = "users and roles could not be read".into();
                     diagnostics.warning(
                         Path::NONE,
-                        format!("{} was not refreshed", current.state.what()),
+                        format!("{} was not refreshed", current.state.title()),
                         format!("{why} The plan uses the last known users and roles."),
                     );
                 }
@@ -95,7 +95,7 @@ impl Resource<Config> for EtcdRbac {
             let mut diagnostics = Diagnostics::default();
             planned.nodes = change.config.nodes.normalize(&change.prior.nodes);
             planned.reports.clear_drift();
-            let what = change.config.what();
+            let what = change.config.title();
             let admin_user = change.config.cluster.member(|cluster| &cluster.admin_user);
             if !admin_user.is_unknown() {
                 check_administrator(admin_user.as_deref(), &mut diagnostics);
@@ -177,7 +177,7 @@ impl Resource<Config> for EtcdRbac {
                 diagnostics
                     .warning(
                         Path::NONE,
-                        format!("{}: authentication stays enabled", current.state.what()),
+                        format!("{}: authentication stays enabled", current.state.title()),
                         "Destroying this resource changes nothing in etcd, so all users keep their \
                          access.",
                     )
@@ -203,7 +203,7 @@ impl EtcdRbac {
     /// Reads the rules for a refresh, plan or import. The error is a sentence.
     async fn observe(&self, values: &Config) -> Result<Observed, String> {
         let members = ready(&self.0.get()).and_then(|context| Members::of(&context, values));
-        let members = members.map(Members::hurried).map_err(|diagnostics| {
+        let members = members.map(Members::with_brief_patience).map_err(|diagnostics| {
             let details = diagnostics.iter().map(Diagnostic::detail);
             details.collect::<Vec<_>>().join(" ")
         })?;
@@ -253,7 +253,7 @@ impl EtcdRbac {
             Some(observed) if baseline.is_creation => &observed.rules,
             _ => &baseline.rules,
         };
-        let what = values.what();
+        let what = values.title();
         let steps = plan(desired, rules, &baseline.applied);
         if let Some(observed) = &observed
             && !ready(&self.0.get())
@@ -308,7 +308,8 @@ impl EtcdRbac {
                 config: &change.config,
                 progress: Mutex::default(),
             };
-            private = store(&Box::pin(run.finish(change.planned.timeouts.limit(operation))).await?);
+            private =
+                store(&Box::pin(run.converge(change.planned.timeouts.limit(operation))).await?);
             warnings = run.members.save().await;
         }
         Ok(Outcome::new(change.planned.clone(), private, warnings))
@@ -339,9 +340,9 @@ impl EtcdRbac {
         let Observed { rules, .. } = self.observe(&state).await.map_err(|why| {
             let hint = "If authentication is enabled, first apply admin_user = \"root\" in the \
                         etcd_cluster.";
-            Diagnostic::error(format!("Cannot import {}", state.what()), why).with_hint(hint)
+            Diagnostic::error(format!("Cannot import {}", state.title()), why).with_hint(hint)
         })?;
-        state.describe(&rules);
+        state.set_from_rules(&rules);
         report(&mut state.reports, &[], READY);
         Ok(Outcome::new(state, store(&rules), Diagnostics::new()))
     }

@@ -23,13 +23,14 @@ pub(crate) fn note(context: &Context, ca: &Desired) {
         .insert(ca.issuer().urls, certificates.cloned().collect());
 }
 
-/// `None` if the CA belongs to another configuration.
+/// The certificates that this run has planned for a CA; `None` if the CA belongs to another
+/// configuration.
 pub(crate) fn planned(context: &Context, issuer: &Issuer) -> Option<Vec<Certificate>> {
     lock_ignoring_poison(&context.authorities).get(&issuer.urls).cloned()
 }
 
-/// What the CA's first host has. If that is unknown, step-ca still enforces the constraints of its
-/// own certificates.
+/// The certificates on the CA's first host. If they are unknown, step-ca still enforces the
+/// constraints of its own certificates.
 pub(crate) async fn installed(ca: &Hosts, issuer: &Issuer) -> Option<Vec<Certificate>> {
     let request = ObserveRequest {
         owners: vec![owner::<Desired>(&issuer.name)],

@@ -29,7 +29,7 @@ pub(crate) struct Provisioner {
 }
 
 impl Provisioner {
-    /// `None` for a managed CA.
+    /// The provisioner of an external CA; `None` for a managed CA.
     pub(crate) fn of(
         issuer: &Issuer,
         handle: &Attr<IssuerHandle>,
@@ -104,7 +104,8 @@ impl Provisioner {
         Ok(signer)
     }
 
-    /// step-ca publishes it to everyone, so a host learns nothing if it has to fetch it.
+    /// Fetches the provisioner's encrypted key. step-ca publishes it to everyone, so a host learns
+    /// nothing if it has to fetch it.
     async fn encrypted_key(&self, hosts: &Hosts, key: &NodeKey) -> Result<String, HostError> {
         let ask_host = |provisioner: &str| {
             let query = CaQuery {

@@ -11,7 +11,7 @@ use planner::{
     etcd_cluster::names,
     host::item::Item,
     name::NodeKey,
-    pki::revocation::{ATTRIBUTE, Delivery, judge},
+    pki::revocation::{ATTRIBUTE, Delivery, check_deliveries},
     revocation,
 };
 use runtime::diagnostics::HostError;
@@ -98,7 +98,7 @@ pub(crate) async fn revoke(
         access::save(hosts, reached.map(|(key, _)| key).collect(), &cluster.name, &cluster.id)
             .await;
     let deliveries = BTreeMap::from_iter(deliveries);
-    let mut found = judge(&cluster.name, serial, &deliveries);
+    let mut found = check_deliveries(&cluster.name, serial, &deliveries);
     found.extend(unsaved);
     if found.has_errors() {
         return Err(found);

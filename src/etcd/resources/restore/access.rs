@@ -68,7 +68,8 @@ impl Records<'_> {
         Ok(saved)
     }
 
-    /// The inner error is why this record is unusable. The outer one may be temporary.
+    /// Reads a record. The inner error says why the record is unusable. The outer error is a
+    /// failure of the bucket that may be temporary.
     async fn read(&self, path: &str) -> Result<Result<Record, String>, Error> {
         let text = match self.bucket.read(&format!("{}{path}", self.folder), MAX_RECORD_BYTES).await
         {

@@ -32,7 +32,7 @@ type Decryption = JoinHandle<Result<(), String>>;
 const CHUNK_BYTES: usize = 256 << 10;
 
 /// Largest file that is decrypted as a whole, in bytes.
-const ENVELOPE: u64 = 32 << 30;
+const MAX_ENVELOPE_BYTES: u64 = 32 << 30;
 
 /// Where a backup is stored.
 pub(super) enum Place {
@@ -85,9 +85,9 @@ pub(crate) struct Backup {
 /// The newest saved users, roles and revocations of the cluster.
 #[derive(Default)]
 pub(crate) struct Saved {
-    /// `None` without a record.
+    /// The revoked serial numbers; `None` if there is no record.
     pub(crate) revoked: Option<BTreeSet<u64>>,
-    /// With the time of their record, in Unix milliseconds.
+    /// The users and roles, with the time of their record, in Unix milliseconds.
     pub(crate) rules: Option<(Rules, i64)>,
     /// Why a record could not be used. That must not prevent a recovery.
     pub(crate) error: Option<String>,
@@ -105,13 +105,13 @@ impl Saved {
 /// What follows the snapshot in a point-in-time recovery.
 #[derive(Default)]
 pub(crate) struct Replay {
-    /// In order.
+    /// The deltas, in the order in which they are applied.
     pub(crate) deltas: Vec<Backup>,
     /// The last revision to apply.
     pub(crate) revision: i64,
     /// Sentences for the plan.
     pub(crate) remarks: Vec<String>,
-    /// The writes after its end, for the plan.
+    /// Describes the writes after the recovery point, for the plan.
     pub(crate) lost_writes: Option<String>,
 }
 
@@ -147,7 +147,7 @@ impl Backup {
         let (head, size) = match &self.place {
             Place::Bucket { bucket, path } => bucket.head(path, CHUNK_BYTES).await?,
             Place::File(path) => file_head(path).map_err(|error| unreadable(path, &error))?,
-            // Its host has read it.
+            // The host has already read this database.
             Place::Disk { .. } => return Ok(self),
         };
         match &self.key {
@@ -249,10 +249,12 @@ impl Backup {
 
     async fn open_whole(&self, kms: &Kms) -> Result<Arc<[u8]>, store::Error> {
         let file = match &self.place {
-            Place::Bucket { bucket, path } => bucket.read(path, ENVELOPE).await?,
+            Place::Bucket { bucket, path } => bucket.read(path, MAX_ENVELOPE_BYTES).await?,
             Place::File(path) => {
                 let file = path.clone();
-                let read = tokio::task::spawn_blocking(move || input::read(file, ENVELOPE)).await;
+                let read =
+                    tokio::task::spawn_blocking(move || input::read(file, MAX_ENVELOPE_BYTES))
+                        .await;
                 read.expect("reading a file does not panic")
                     .map_err(|error| unreadable(path, &error))?
             }
@@ -312,7 +314,10 @@ async fn forward_chunks(
 }
 
 /// Reads a file that accompanies a backup. Returns `None` if it is missing or inaccessible.
-pub(super) fn read_beside(path: &Path, max_bytes: u64) -> Result<Option<Vec<u8>>, store::Error> {
+pub(super) fn read_sidecar_file(
+    path: &Path,
+    max_bytes: u64,
+) -> Result<Option<Vec<u8>>, store::Error> {
     use io::ErrorKind::{FileTooLarge, TimedOut};
     match input::read(path, max_bytes) {
         Err(error) if matches!(error.kind(), FileTooLarge | TimedOut) => {

@@ -9,14 +9,14 @@ use tokio::sync::OnceCell;
 
 use super::{
     Error, Keys,
-    backup::{Backup, Key, Place, read_beside},
+    backup::{Backup, Key, Place, read_sidecar_file},
 };
 
 /// Largest `.sha256` file, in bytes.
 const MAX_CHECKSUM_FILE_BYTES: u64 = 4096;
 
 /// Whether `from` names a backup of etcd-ansible.
-pub(super) fn is_named(from: &str) -> bool {
+pub(super) fn is_backup_name(from: &str) -> bool {
     Cipher::split(from).0 != Cipher::None || from.ends_with("-snapshot.db")
 }
 
@@ -87,7 +87,7 @@ async fn checksum(place: &Place) -> Result<String, store::Error> {
         }
         Place::File(path) => {
             let path = path.with_added_extension("sha256");
-            read_beside(&path, MAX_CHECKSUM_FILE_BYTES)?.unwrap_or_default()
+            read_sidecar_file(&path, MAX_CHECKSUM_FILE_BYTES)?.unwrap_or_default()
         }
         Place::Disk { .. } => Vec::new(),
     };

@@ -21,12 +21,12 @@ use store::{Bucket, KmsCiphertext, KmsClients, MAX_MANIFEST_BYTES};
 use tokio::sync::OnceCell;
 
 pub(crate) use backup::Backup;
-use backup::{Key, Place, Replay, read_beside};
+use backup::{Key, Place, Replay, read_sidecar_file};
 
 use crate::backup::{bucket, local_directory};
 
 /// File extension of encrypted snapshots.
-const SEALED: &str = ".age";
+const AGE_EXTENSION: &str = ".age";
 
 /// The name of the block, in a cluster and in a CA.
 const BLOCK: AttributeName = planner::backup::RESTORE;
@@ -212,11 +212,12 @@ async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Res
     };
     let folder = folder(&settings.prefix, &cluster);
     let (from, target) = point_in_time::target(block, from);
-    if etcd_ansible::is_named(from) {
+    if etcd_ansible::is_backup_name(from) {
         let place = Box::pin(etcd_ansible::in_bucket(bucket, &folder, from)).await;
         return Box::pin(etcd_ansible::open(&keys, place, from)).await;
     }
-    let search = Search { lineage: &subject.lineage, snapshot: named(&folder, from)?, target };
+    let search =
+        Search { lineage: &subject.lineage, snapshot: named_snapshot(&folder, from)?, target };
     let catalogue = match Box::pin(bucket.search(&settings.prefix, &cluster, &search)).await {
         // Reading one snapshot needs no permission to list.
         Err(error) if error.kind == store::ErrorKind::Denied && target.is_none() => {
@@ -273,8 +274,9 @@ async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Res
     })
 }
 
-/// Refuses a backup that was renamed, since its name decides whose and how recent it is. A name is
-/// a few seconds later than its manifest if the earlier ones were taken.
+/// Refuses a backup that was renamed, since its name decides whose and how recent it is. The time
+/// in a name is a few seconds later than that in its manifest if the earlier names were already in
+/// use.
 fn check_name(manifest: &Manifest, name: &BackupName) -> Result<(), Error> {
     if manifest.cluster_id == name.cluster_id
         && (0..=600).contains(&(name.taken_s - manifest.taken_ms / 1000))
@@ -290,7 +292,7 @@ fn check_name(manifest: &Manifest, name: &BackupName) -> Result<(), Error> {
 }
 
 /// The snapshot that `from` names, unless it is `latest`.
-fn named(folder: &str, from: &str) -> Result<Option<BackupName>, Error> {
+fn named_snapshot(folder: &str, from: &str) -> Result<Option<BackupName>, Error> {
     if from == "latest" {
         return Ok(None);
     }
@@ -315,13 +317,13 @@ async fn local(block: &RestoreConfig, from: &str) -> Result<Backup, Error> {
         return Err(Error::Config(why));
     }
     let keys = Keys::new(block, None);
-    if etcd_ansible::is_named(from) {
+    if etcd_ansible::is_backup_name(from) {
         return Box::pin(etcd_ansible::open(&keys, Place::File(path), from)).await;
     }
     let manifest = from
         .strip_suffix(".db.age")
         .map(|stem| PathBuf::from(format!("{stem}.json")))
-        .map(|path| read_beside(&path, MAX_MANIFEST_BYTES));
+        .map(|path| read_sidecar_file(&path, MAX_MANIFEST_BYTES));
     let manifest = match manifest.transpose()?.flatten() {
         Some(text) => Some(read_manifest(&text, from)?),
         None => None,
@@ -385,7 +387,7 @@ impl<'a> Keys<'a> {
                 let unlocked = store::unlock_key(identity.clone(), self.passphrase(name)?).await;
                 Key::Identity(unlocked.map_err(|error| Error::of_passphrase(error, name))?)
             }
-            (None, _) if !name.ends_with(SEALED) => Key::None,
+            (None, _) if !name.ends_with(AGE_EXTENSION) => Key::None,
             (_, Some(identity)) => {
                 store::check_identity(&identity, &[])?;
                 Key::Identity(identity)

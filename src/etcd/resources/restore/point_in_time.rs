@@ -59,9 +59,9 @@ pub(crate) fn check(block: &RestoreConfig) -> Diagnostics {
         let detail = "Set only one of to_time, to_revision and a target after @ in from.";
         diagnostics.error(BLOCK.member(name), "Conflicting restore targets", detail);
     }
-    let differs_from =
+    let is_other_source =
         !from.is_empty() && from != "latest" && !is_pinned && !from.ends_with(".db.age");
-    if block.source.s3.is_null() || differs_from {
+    if block.source.s3.is_null() || is_other_source {
         let detail = "Deltas are stored in the bucket of a backup schedule. Add an s3 block, and \
                       set from to \"latest\" or to the path of one of the schedule's snapshots.";
         diagnostics.error(BLOCK.member(name), "This source has no deltas", detail);

@@ -18,11 +18,11 @@ pub(crate) fn find(text: &str, fingerprint: &str) -> Option<String> {
 
 /// The fingerprint and PEM of `text`, if its only block is a certificate. OpenSSL writes a
 /// description above it.
-pub(crate) fn only(text: &str) -> Option<(String, String)> {
+pub(crate) fn parse_single(text: &str) -> Option<(String, String)> {
     let text = &planner::text::normalize_pem(text);
     let fingerprint = sha256(trust::roots(text).ok()?.first()?);
     let pem = find(text, &fingerprint)?;
-    // Also a block that no parser would read, because it may be a key.
+    // A block that no parser would read counts too, because it may be a key.
     (text.matches("-----BEGIN ").count() == 1).then_some((fingerprint, pem))
 }
 
@@ -32,7 +32,7 @@ pub(crate) fn trusted(
     name: AttributeName,
     diagnostics: &mut Diagnostics,
 ) -> Roots {
-    let roots: Option<_> = texts.elements().map(|text| only(text)).collect();
+    let roots: Option<_> = texts.elements().map(|text| parse_single(text)).collect();
     if roots.is_none() {
         let detail = "Each element must be exactly one PEM-encoded certificate, such as \
                       etcd_step_ca.main.root_certificate.";
@@ -78,13 +78,13 @@ mod tests {
     fn a_trusted_root_is_one_certificate_and_nothing_else() {
         let generated = rcgen::generate_simple_self_signed(Vec::new()).expect("a certificate");
         let pem = generated.cert.pem();
-        assert_eq!(only(pem.trim()).expect("a root").1, pem);
+        assert_eq!(parse_single(pem.trim()).expect("a root").1, pem);
         for bad in [
             pem.repeat(2),
             pem.clone() + &generated.signing_key.serialize_pem(),
             format!("{BEGIN}\nAAAA\n{END}\n"),
         ] {
-            assert_eq!(only(&bad), None);
+            assert_eq!(parse_single(&bad), None);
         }
     }
 
@@ -96,6 +96,6 @@ mod tests {
             "\u{feff}Bag Attributes\r\n    friendlyName: corp\r\n{}",
             pem.replace('\n', "\r\n")
         );
-        assert_eq!(only(&saved).expect("a root").1, pem);
+        assert_eq!(parse_single(&saved).expect("a root").1, pem);
     }
 }

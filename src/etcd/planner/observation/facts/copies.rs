@@ -3,14 +3,16 @@
 use formats::backup::BucketCopy;
 use serde::{Deserialize, Serialize};
 
-/// Read only while no member is healthy, and before a recovery.
+/// The copies are read only while no member is healthy, and before a recovery.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CopiesFact {
-    /// That of the data directory if there is one, and then those in `deleted`, newest first.
+    /// The database of the data directory if there is one, and then the databases in `deleted`,
+    /// newest first.
     pub databases: Vec<DatabaseFact>,
     /// The buckets of the cluster's schedules on this host.
     pub buckets: Vec<BucketCopy>,
-    /// The revision that the host's member reported then. Its own facts are stored without one.
+    /// The revision that the host's member reported when the copies were read. The member's own
+    /// facts are stored without a revision.
     pub member_revision: Option<i64>,
 }
 
@@ -21,7 +23,7 @@ pub struct DatabaseFact {
     pub path: String,
     /// Why it cannot be read; empty if it can.
     pub error: String,
-    /// The write-ahead log may have later ones.
+    /// The revision of the database. The write-ahead log may contain later revisions.
     pub revision: i64,
     pub raft_index: u64,
     pub size_bytes: u64,

@@ -165,7 +165,8 @@ pub struct MemberFact {
     pub name: String,
     pub peer_urls: Vec<String>,
     pub is_learner: bool,
-    /// It has published its client URLs, which a member does when it first reaches a quorum.
+    /// Whether it has published its client URLs, which a member does when it first reaches a
+    /// quorum.
     #[serde(default)]
     pub has_served: bool,
 }

@@ -35,7 +35,7 @@ pub struct JournalFact {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Installation {
     pub missing: Vec<String>,
-    /// With another owner than root, or a mode that is too open or unusable.
+    /// The files whose owner is not root, or that have a mode that is too open or unusable.
     pub exposed: Vec<String>,
 }
 

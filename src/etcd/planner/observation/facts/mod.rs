@@ -56,7 +56,7 @@ pub struct HostFacts {
     pub loopback_names: BTreeMap<String, String>,
     /// Files and directories by path; absent ones are not listed.
     pub files: BTreeMap<String, FileFact>,
-    /// The absent ones that the ledger lists.
+    /// The paths that the ledger lists but that do not exist.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub deleted: BTreeSet<String>,
     /// The drop-ins that change the resource's units. Not stored.
@@ -101,7 +101,7 @@ pub struct HostFacts {
     /// When an apply last wrote to that entry, by the controller's clock; 0 if it is unknown.
     #[serde(default)]
     pub changed_ms: i64,
-    /// `None` if they were not read.
+    /// The copies of the cluster's data; `None` if they were not read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub copies: Option<CopiesFact>,
     /// An unfinished creation of the resource on this host.
@@ -117,7 +117,7 @@ pub struct HostFacts {
     /// Whether the helper that timers run exists and starts. `None` in facts from older versions.
     #[serde(default)]
     pub timer_helper: Option<bool>,
-    /// Its version, if it is another build than this provider's helper.
+    /// The version of the timers' helper, if it is a different build from this provider's helper.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub other_timer_helper: String,
     /// The result for each `address:port` that this host has dialled. Not stored.
@@ -135,7 +135,8 @@ pub struct HostFacts {
     /// Whether a renewal could reach the CA from this host. Not stored.
     #[serde(skip)]
     pub ca_connection: CheckResult,
-    /// The firewalls on the CA's hosts, by host. Only observed if that has failed. Not stored.
+    /// The firewalls on the CA's hosts, by host. Only observed if `ca_connection` has failed. Not
+    /// stored.
     #[serde(skip)]
     pub ca_firewalls: BTreeMap<String, Firewall>,
     /// Every running etcd, managed or not. Requested only for a takeover, and not stored.

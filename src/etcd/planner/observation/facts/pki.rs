@@ -109,7 +109,8 @@ pub struct CaFact {
     /// Whether the root's file has further certificates, which step-ca would trust.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_extra_roots: bool,
-    /// Whether the file that lists the consumers does not exist, as before the first.
+    /// Whether the file that lists the consumers does not exist, as is the case before the first
+    /// consumer registers.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lacks_register: bool,
     /// Its paths that step-ca cannot read. Empty in facts from older versions.

@@ -51,7 +51,7 @@ pub struct UnitFact {
     pub executable_sha256: String,
     /// Drop-ins that systemd applies.
     pub drop_ins: Vec<String>,
-    /// Those that no longer exist, and stay in effect until systemd is reloaded. Not stored.
+    /// The drop-ins that no longer exist, but stay in effect until systemd is reloaded. Not stored.
     #[serde(skip)]
     pub deleted_drop_ins: Vec<String>,
     /// The service's effective commands, including drop-ins. Empty in facts from older versions.
@@ -70,11 +70,11 @@ pub struct UnitFact {
     /// stored.
     #[serde(skip)]
     pub setup_error: String,
-    /// It is an active timer that will never fire again. A timer whose service is running does not
-    /// count, although systemd shows no next run for it.
+    /// Whether it is an active timer that will never fire again. A timer whose service is running
+    /// does not count, although systemd shows no next run for it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_elapsed: bool,
-    /// It is a member that exits because its data is older than what its peers know of it.
+    /// Whether it is a member that exits because its data is older than what its peers know of it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_stale_data: bool,
     /// The managed files that its process has loaded with other content than they should have, each
@@ -91,7 +91,7 @@ pub struct UnitFact {
 pub struct Override {
     pub unit: String,
     pub path: String,
-    /// Their names.
+    /// The names of the settings that it changes.
     pub settings: Vec<String>,
 }
 

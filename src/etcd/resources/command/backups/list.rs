@@ -51,7 +51,7 @@ pub(in crate::command) fn run(arguments: &BackupsArguments) -> CommandResult {
     })
 }
 
-/// Each place once: the schedules of a cluster can share one.
+/// Lists each bucket or directory once, because the schedules of a cluster can share one.
 fn places(schedules: &[Schedule]) -> Vec<Place<'_>> {
     let mut places = Vec::new();
     for schedule in schedules {

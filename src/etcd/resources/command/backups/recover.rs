@@ -72,7 +72,7 @@ pub(in crate::command) fn run(arguments: &RecoverArguments) -> CommandResult {
     Ok(text.into())
 }
 
-/// Names flags where the error names attributes.
+/// Formats an error so that it names the command's flags instead of attributes.
 fn explain(error: &restore::Error) -> String {
     match error {
         restore::Error::NoIdentity(name) => {
@@ -150,7 +150,8 @@ fn list(catalogue: &Catalogue, revisions: Vec<Option<i64>>) -> BackupListing {
     }
 }
 
-/// The file is private, appears only when it is complete, and replaces no other.
+/// Writes the snapshot to `output`. The file is private, appears only when it is complete, and
+/// never replaces an existing file.
 async fn write(backup: &Backup, output: &Path, disables_auth: bool) -> Result<(), Failure> {
     if output.symlink_metadata().is_ok() {
         return Err("it exists already".into());

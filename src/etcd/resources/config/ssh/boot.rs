@@ -16,13 +16,13 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::context::Context;
 
-/// cloud-init links the first file when it starts, and the second when its last stage ends.
-const STARTED: &str = "/run/cloud-init/status.json";
-const FINISHED: &str = "/run/cloud-init/result.json";
-const LAST_STAGE: &str = "cloud-final.service";
+/// cloud-init links the status file when it starts, and the result file when its last stage ends.
+const CLOUD_INIT_STATUS: &str = "/run/cloud-init/status.json";
+const CLOUD_INIT_RESULT: &str = "/run/cloud-init/result.json";
+const CLOUD_INIT_FINAL_UNIT: &str = "cloud-final.service";
 
 /// Exists while systemd-logind has a shutdown or reboot scheduled.
-const SHUTDOWN: &str = "/run/systemd/shutdown/scheduled";
+const SCHEDULED_SHUTDOWN: &str = "/run/systemd/shutdown/scheduled";
 
 const FIRST_PAUSE: Duration = Duration::from_millis(500);
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
@@ -72,7 +72,7 @@ enum Boot {
     Unlikely,
     /// Its node has `machine`, which is worth one more attempt.
     Possible,
-    /// It was also unreachable during this wait.
+    /// Its node has `machine`, and the host was unreachable during this wait.
     Observed,
 }
 
@@ -127,8 +127,8 @@ async fn check(
     };
     let query = |path: &str| FileQuery { path: path.to_owned(), content: false };
     let request = ObserveRequest {
-        files: [STARTED, FINISHED, SHUTDOWN].map(query).to_vec(),
-        units: vec![LAST_STAGE.to_owned()],
+        files: [CLOUD_INIT_STATUS, CLOUD_INIT_RESULT, SCHEDULED_SHUTDOWN].map(query).to_vec(),
+        units: vec![CLOUD_INIT_FINAL_UNIT.to_owned()],
         ..ObserveRequest::default()
     };
     let call = node.call_within(OBSERVE_TIMEOUT, "Observe", rpc!(observe, request));
@@ -145,11 +145,11 @@ fn obstacle(facts: &ObserveResponse, is_booting: bool) -> Option<&'static str> {
         ActiveState::Inactive => UnitFileState::parse(&unit.unit_file_state).is_enabled_now(),
         state => state == ActiveState::Activating,
     });
-    if exists(STARTED) && !exists(FINISHED) && will_finish {
+    if exists(CLOUD_INIT_STATUS) && !exists(CLOUD_INIT_RESULT) && will_finish {
         return Some("cloud-init is still running");
     }
-    // On a host in service, it may be scheduled for tomorrow.
-    (is_booting && exists(SHUTDOWN)).then_some("a reboot is scheduled")
+    // On a host that is not booting, a shutdown may be scheduled for tomorrow.
+    (is_booting && exists(SCHEDULED_SHUTDOWN)).then_some("a reboot is scheduled")
 }
 
 #[cfg(test)]
@@ -177,13 +177,13 @@ mod tests {
             };
             obstacle(&facts, is_booting).is_some()
         };
-        assert!(waits(&[STARTED], "inactive", "enabled", false));
-        assert!(waits(&[STARTED], "activating", "enabled", false));
-        assert!(!waits(&[STARTED], "inactive", "masked", false));
-        assert!(!waits(&[STARTED], "failed", "enabled", false));
-        assert!(!waits(&[STARTED, FINISHED], "activating", "enabled", false));
+        assert!(waits(&[CLOUD_INIT_STATUS], "inactive", "enabled", false));
+        assert!(waits(&[CLOUD_INIT_STATUS], "activating", "enabled", false));
+        assert!(!waits(&[CLOUD_INIT_STATUS], "inactive", "masked", false));
+        assert!(!waits(&[CLOUD_INIT_STATUS], "failed", "enabled", false));
+        assert!(!waits(&[CLOUD_INIT_STATUS, CLOUD_INIT_RESULT], "activating", "enabled", false));
         assert!(!waits(&[], "inactive", "enabled", true));
-        assert!(waits(&[SHUTDOWN], "active", "enabled", true));
-        assert!(!waits(&[SHUTDOWN], "active", "enabled", false));
+        assert!(waits(&[SCHEDULED_SHUTDOWN], "active", "enabled", true));
+        assert!(!waits(&[SCHEDULED_SHUTDOWN], "active", "enabled", false));
     }
 }

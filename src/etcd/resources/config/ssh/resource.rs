@@ -33,7 +33,7 @@ pub(crate) enum Role {
     Cluster,
     /// Its `nodes` default to those of `cluster`.
     Dependent,
-    /// The same, but it stores neither those nodes nor host keys.
+    /// Like `Dependent`, but it stores neither those nodes nor host keys.
     Snapshot,
 }
 
@@ -75,7 +75,7 @@ impl WithSsh {
 
     /// Puts the attributes of this wrapper back. `source` is the plan or state that `values`
     /// derives from.
-    fn restore(&self, values: &mut Access, source: &Access, pins: Map<String>) {
+    fn restore_ssh_attributes(&self, values: &mut Access, source: &Access, pins: Map<String>) {
         values.host_keys = pins;
         let handle = &source.cluster;
         match self.role {
@@ -136,17 +136,17 @@ impl WithSsh {
             if self.role == Role::Snapshot {
                 state.nodes = source.nodes.clone();
             }
-            self.restore(state, source, pins);
+            self.restore_ssh_attributes(state, source, pins);
         });
         diagnostics.extend(outcome.diagnostics);
         Outcome { diagnostics, ..outcome }
     }
 
-    fn enter(&self, current: Current) -> Current {
+    fn enforce_pins_and_strip(&self, current: Current) -> Current {
         if let Some(context) = self.context() {
             self.enforce(&context.logins, &Access::of(&current.state));
         }
-        Current { state: strip(current.state), ..current }
+        Current { state: strip_ssh_attributes(current.state), ..current }
     }
 }
 
@@ -165,7 +165,7 @@ impl Resource for WithSsh {
 
     fn validate<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
-            let mut inner = strip(config.clone());
+            let mut inner = strip_ssh_attributes(config.clone());
             Access::edit(&mut inner, |config| {
                 if self.inherits_nodes(config) {
                     config.nodes = Nodes::unknown();
@@ -190,7 +190,7 @@ impl Resource for WithSsh {
             if let Some(context) = self.context() {
                 context.has_refreshed.store(true, Ordering::Relaxed);
             }
-            let mut outcome = self.inner.read(self.enter(current)).await;
+            let mut outcome = self.inner.read(self.enforce_pins_and_strip(current)).await;
             match self.context() {
                 Some(context) => Access::edit(&mut outcome.state, |state| {
                     let mut stored = Access::of(&stored);
@@ -198,7 +198,7 @@ impl Resource for WithSsh {
                     if self.role == Role::Cluster {
                         stored = Access::default();
                     }
-                    self.restore(state, &stored, pins);
+                    self.restore_ssh_attributes(state, &stored, pins);
                 }),
                 None => outcome.state = stored,
             }
@@ -246,7 +246,11 @@ impl Resource for WithSsh {
                     }
                 }
                 let pins = host_keys::plan(logins, &prior, &planned.nodes);
-                self.restore(planned, if is_cluster { &prior } else { &proposed }, pins);
+                self.restore_ssh_attributes(
+                    planned,
+                    if is_cluster { &prior } else { &proposed },
+                    pins,
+                );
                 if let Some(logins) = logins
                     && self.role != Role::Snapshot
                 {
@@ -269,7 +273,7 @@ impl Resource for WithSsh {
     }
 
     fn plan_delete(&self, current: Current) -> BoxFuture<'_, (Vec<u8>, Diagnostics)> {
-        Box::pin(self.inner.plan_delete(self.enter(current)))
+        Box::pin(self.inner.plan_delete(self.enforce_pins_and_strip(current)))
     }
 
     fn create(&self, change: Change) -> BoxFuture<'_, Outcome> {
@@ -283,7 +287,7 @@ impl Resource for WithSsh {
     fn delete(&self, current: Current) -> BoxFuture<'_, Outcome> {
         Box::pin(async move {
             let stored = current.state.clone();
-            let mut current = self.enter(current);
+            let mut current = self.enforce_pins_and_strip(current);
             if self.role == Role::Dependent {
                 // A revocation connects to the members, with their own settings.
                 Access::edit(&mut current.state, |state| {
@@ -304,7 +308,7 @@ impl Resource for WithSsh {
 }
 
 /// Removes the attributes that the wrapper owns.
-fn strip(mut values: Value) -> Value {
+fn strip_ssh_attributes(mut values: Value) -> Value {
     Access::edit(&mut values, |values| {
         values.host_keys = Attr::Null;
         values.cluster = cluster_handle::without_settings(&values.cluster);
@@ -314,9 +318,9 @@ fn strip(mut values: Value) -> Value {
 
 fn strip_change(change: Change) -> Change {
     Change {
-        prior: strip(change.prior),
-        planned: strip(change.planned),
-        config: strip(change.config),
+        prior: strip_ssh_attributes(change.prior),
+        planned: strip_ssh_attributes(change.planned),
+        config: strip_ssh_attributes(change.config),
         ..change
     }
 }
@@ -361,7 +365,7 @@ fn publish_in_issuer(values: &mut Access) {
 }
 
 /// The host keys of a CA that is being created are as unknown as its fingerprint. A cluster is
-/// planned without both.
+/// planned without either of them.
 fn drop_pending_keys(issuer: &mut Attr<IssuerHandle>) {
     if issuer.member(|issuer| &issuer.root_fingerprint).is_unknown() {
         for node in nodes_of(issuer) {

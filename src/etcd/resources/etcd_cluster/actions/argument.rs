@@ -79,7 +79,7 @@ pub(super) fn check<M>(cluster: &Attr<M>, lacks: impl FnOnce(&M) -> bool) -> Dia
 
 /// Points diagnostics at the argument, because the action does not have the attributes of the
 /// resource.
-pub(super) fn blame(diagnostics: &Diagnostics) -> Diagnostics {
+pub(super) fn attach_to_argument(diagnostics: &Diagnostics) -> Diagnostics {
     let mut moved = Diagnostics::new();
     for diagnostic in diagnostics.iter() {
         moved.push(diagnostic.clone().at(NAME));

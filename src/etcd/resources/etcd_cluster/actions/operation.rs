@@ -105,7 +105,7 @@ impl OperationAction {
         Self { operation, shared: Arc::clone(shared) }
     }
 
-    /// Such as `Compaction of cluster k8s`.
+    /// The start of a summary, such as `Compaction of cluster k8s`.
     fn title(&self, cluster: &Config) -> String {
         let noun = text(self.operation).noun;
         match cluster.common.name.known() {
@@ -210,7 +210,7 @@ impl Arguments {
         let mut found = Diagnostics::new();
         let read = Self::from_value(config, &mut found);
         found.extend(argument::check(&read.cluster, |cluster| cluster.common.nodes.is_null()));
-        (read, argument::blame(&found))
+        (read, argument::attach_to_argument(&found))
     }
 }
 
@@ -278,7 +278,7 @@ impl Action for OperationAction {
                 }
                 Err(refusal) => found.extend(refusal),
             }
-            argument::blame(&found)
+            argument::attach_to_argument(&found)
         })
     }
 
@@ -290,7 +290,7 @@ impl Action for OperationAction {
                 return found;
             }
             let result = Box::pin(self.perform(config, progress)).await;
-            argument::blame(&result.err().unwrap_or_default())
+            argument::attach_to_argument(&result.err().unwrap_or_default())
         })
     }
 }

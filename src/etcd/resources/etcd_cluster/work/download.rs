@@ -16,7 +16,10 @@ const MAX_DELTAS: usize = 1500;
 
 impl ClusterWork<'_> {
     /// What a host needs to download an object. Returns `None` if it must be streamed.
-    async fn link(&self, backup: &Backup) -> Result<Option<DownloadSnapshotRequest>, HostError> {
+    async fn download_request(
+        &self,
+        backup: &Backup,
+    ) -> Result<Option<DownloadSnapshotRequest>, HostError> {
         let streams = self.job.config.restore.member(|restore| &restore.stream_through_controller);
         if streams.is_true() {
             return Ok(None);
@@ -36,7 +39,7 @@ impl ClusterWork<'_> {
         backup: &Backup,
         header: StageHeader,
     ) -> Result<Option<StageSnapshotResponse>, HostError> {
-        let Some(mut request) = self.link(backup).await? else {
+        let Some(mut request) = self.download_request(backup).await? else {
             return Ok(None);
         };
         let path = header.path.clone();
@@ -48,7 +51,7 @@ impl ClusterWork<'_> {
     }
 
     /// The downloads of all deltas, or none if they must be streamed.
-    pub(super) async fn delta_links(
+    pub(super) async fn delta_download_requests(
         &self,
         deltas: &[Backup],
     ) -> Result<Vec<DownloadSnapshotRequest>, HostError> {
@@ -57,7 +60,9 @@ impl ClusterWork<'_> {
         }
         let mut links = Vec::new();
         for deltas in deltas.chunks(CONCURRENT_CHECKS) {
-            links.extend(try_join_all(deltas.iter().map(|delta| self.link(delta))).await?);
+            links.extend(
+                try_join_all(deltas.iter().map(|delta| self.download_request(delta))).await?,
+            );
         }
         for link in links.iter_mut().flatten().skip(1) {
             link.ca_pem.clear();

@@ -29,20 +29,22 @@ impl ClusterWork<'_> {
         let restore = self.desired.restore.as_ref();
         let from = restore.map(|restore| restore.from.clone());
         let in_progress = cluster::Restored::begin(restore, from.unwrap_or_default(), 0);
-        // With that record, the member may already have been started this way.
-        let recorded =
-            lock_ignoring_poison(&self.last).manifest(key).and_then(|manifest| manifest.restored);
+        // If the manifest records this recovery, the member may already have been started with
+        // `force-new-cluster`.
+        let recorded = lock_ignoring_poison(&self.last_observed)
+            .manifest(key)
+            .and_then(|manifest| manifest.restored);
         if recorded.as_ref() != Some(&in_progress) {
             self.copy_data(key).await?;
         }
-        self.mark(key, &in_progress, false).await?;
+        self.record_restore(key, &in_progress, false).await?;
         let started = self.start_forced(key).await;
-        // Also after a failure: a later start with that option would drop the members that have
-        // joined by then.
+        // The files are rewritten even after a failure, because a later start with
+        // `force-new-cluster` would drop the members that have joined by then.
         let note = if started.is_ok() { Note::Started } else { Note::Nothing };
         let written = self.write(key, InitialState::Existing, note).await;
         started.and(written)?;
-        self.mark(key, &in_progress, true).await?;
+        self.record_restore(key, &in_progress, true).await?;
         // This writes the marker that stops the lost members. After a failure, the next timer does.
         access::save(self.hosts, vec![key], &self.desired.name, &self.desired.id).await;
         Ok(Ensure::Updated)
@@ -53,7 +55,8 @@ impl ClusterWork<'_> {
     async fn copy_data(&self, key: &NodeKey) -> Result<(), HostError> {
         self.control_all(&[key], Verb::Stop).await?;
         let paths = self.current_configuration(key).paths(key);
-        let incarnation = cluster::incarnation(self.desired, &lock_ignoring_poison(&self.last));
+        let incarnation =
+            cluster::incarnation(self.desired, &lock_ignoring_poison(&self.last_observed));
         // An earlier recovery may have been abandoned after its copy.
         let trigger = self.desired.restore_trigger().unwrap_or_default();
         let recovery = formats::digest::sha256(format!("{} {trigger}", self.desired.id).as_bytes());
@@ -63,7 +66,9 @@ impl ClusterWork<'_> {
             wal_path: paths.separate_wal().unwrap_or_default(),
             path: paths.data,
             label: format!("before-incarnation-{}-{}", incarnation + 1, &recovery[..8]),
-            now_ms: lock_ignoring_poison(&self.last).host(key).map_or(0, |host| host.now_ms),
+            now_ms: lock_ignoring_poison(&self.last_observed)
+                .host(key)
+                .map_or(0, |host| host.now_ms),
         };
         let label = self.desired.label(key);
         let warning = match self.hosts.call(key, "CopyData", rpc!(copy_data, request)).await {
@@ -99,7 +104,7 @@ impl ClusterWork<'_> {
     async fn restart_until_healthy(&self, key: &NodeKey) -> Result<(), HostError> {
         self.restart(key, false).await?;
         let node = [key.clone()];
-        while let Err(error) = self.healthy(&node).await {
+        while let Err(error) = self.check_healthy(&node).await {
             if self.retry(&error) == Retry::Permanent {
                 return Err(error);
             }

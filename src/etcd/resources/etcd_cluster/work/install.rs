@@ -21,8 +21,13 @@ impl ClusterWork<'_> {
         let root = self.root.get_or_try_init(|| self.find_root()).await?;
         let desired = &*self.current_configuration(key);
         let mut items = cluster::prepared(desired, key, root);
-        cluster::spare_old_directory(desired, &lock_ignoring_poison(&self.last), key, &mut items);
-        let revoked = &self.revoked | &lock_ignoring_poison(&self.last).revoked();
+        cluster::spare_old_directory(
+            desired,
+            &lock_ignoring_poison(&self.last_observed),
+            key,
+            &mut items,
+        );
+        let revoked = &self.revoked | &lock_ignoring_poison(&self.last_observed).revoked();
         items.extend(cluster::revocation_list(desired, revoked));
         items.extend(cluster::next_disks(&self.state(), key));
         let mut request = self.request(items);
@@ -72,8 +77,9 @@ impl ClusterWork<'_> {
         key: &NodeKey,
         defers_step_cli: bool,
     ) -> Result<binaries::Installed, HostError> {
-        let machine =
-            lock_ignoring_poison(&self.last).host(key).map(|host| host.architecture.clone());
+        let machine = lock_ignoring_poison(&self.last_observed)
+            .host(key)
+            .map(|host| host.architecture.clone());
         let machine = machine.unwrap_or_default();
         let installation = binaries::Installation {
             owner: &self.owner(),
@@ -104,10 +110,10 @@ impl ClusterWork<'_> {
     /// Keeps the last observation current during a slow upload, because a creation that fails is
     /// stored only if its quorum was observed.
     async fn watch_first_election(&self) -> Infallible {
-        while !self.exists() {
+        while !self.may_hold_data() {
             tokio::time::sleep(Duration::from_secs(2)).await;
             if let Ok((facts, _)) = self.observe_hosts().await {
-                self.take(cluster::Observed::of(facts).with_revoked(&self.revoked));
+                self.record_observation(cluster::Observed::of(facts).with_revoked(&self.revoked));
             }
         }
         std::future::pending().await
@@ -124,7 +130,7 @@ impl ClusterWork<'_> {
         // Do this while the member still runs, so that a failure causes no outage.
         self.ensure(key, vec![cluster::user(self.desired)]).await?;
         self.control_member(key, Verb::Stop).await?;
-        let located = lock_ignoring_poison(&self.last).located(self.desired, key);
+        let located = lock_ignoring_poison(&self.last_observed).located(self.desired, key);
         self.ensure(key, cluster::ownership_transfer(&located, key)).await?;
         Ok(())
     }
@@ -179,12 +185,17 @@ impl ClusterWork<'_> {
             .into_iter()
             .map(|timer| (timer, &[Verb::Disable, Verb::Stop][..]));
         let all: Vec<_> = desired.chain(idle).collect();
-        let orders = all.iter().map(|(unit, verbs)| self.order(key, unit, verbs));
+        let orders = all.iter().map(|(unit, verbs)| self.control_in_order(key, unit, verbs));
         let mut done = join_all(orders).await.into_iter();
         done.try_fold(Ensure::NotNeeded, |all, one| Ok(all.or(one?)))
     }
 
-    async fn order(&self, key: &NodeKey, unit: &str, verbs: &[Verb]) -> Result<Ensure, HostError> {
+    async fn control_in_order(
+        &self,
+        key: &NodeKey,
+        unit: &str,
+        verbs: &[Verb],
+    ) -> Result<Ensure, HostError> {
         let mut done = Ensure::NotNeeded;
         for verb in verbs {
             done = done.or(control(self.hosts, key, &self.owner(), unit, *verb, true).await?);

@@ -50,8 +50,8 @@ const START_TIMEOUT_MS: u32 = 20_000;
 /// Timeout of one health query while waiting for a member, in milliseconds.
 const QUERY_TIMEOUT_MS: u32 = 400;
 
-/// The timeout once the member is late. A busy host or a slow disk cannot respond within the short
-/// one.
+/// Timeout of one health query once the member is late. A busy host or a slow disk cannot respond
+/// within the short one.
 const LATE_QUERY_TIMEOUT_MS: u32 = 10_000;
 
 /// A member that systemd has restarted this often will not recover by itself.
@@ -67,9 +67,14 @@ fn is_down(unit: &UnitFact) -> bool {
 }
 
 impl ClusterWork<'_> {
-    /// A stopped member starts with the content of its files, so record that first.
+    /// Starts a member. A stopped member starts with the content of its files, so its manifest
+    /// records that first.
     pub(super) async fn start(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        if cluster::downgrade_blocks_start(self.desired, &lock_ignoring_poison(&self.last), key) {
+        if cluster::downgrade_blocks_start(
+            self.desired,
+            &lock_ignoring_poison(&self.last_observed),
+            key,
+        ) {
             self.maintain(&self.healthy_peer(key)?, Work::CancelDowngrade, "").await?;
         }
         let items = cluster::to_start(&self.state(), key);
@@ -92,7 +97,7 @@ impl ClusterWork<'_> {
         Ok(())
     }
 
-    pub(super) async fn healthy(&self, nodes: &[NodeKey]) -> Result<Ensure, HostError> {
+    pub(super) async fn check_healthy(&self, nodes: &[NodeKey]) -> Result<Ensure, HostError> {
         // Query only the members, with a short timeout: a read would block until there is a leader.
         let is_late =
             lock_ignoring_poison(&self.waiting).is_some_and(|waiting| waiting.is_diagnosed);
@@ -108,7 +113,7 @@ impl ClusterWork<'_> {
             };
             (key, self.hosts.observe(key, request).await)
         }));
-        let mut observed = lock_ignoring_poison(&self.last).clone();
+        let mut observed = lock_ignoring_poison(&self.last_observed).clone();
         let mut down = Vec::new();
         for (key, response) in queries.await {
             let response = response?;
@@ -126,14 +131,15 @@ impl ClusterWork<'_> {
             // Start it again and wait, to learn why it exits.
             self.start_and_check(key, Verb::Start)
                 .await
-                .map_err(|error| self.crashed(key, error))?;
+                .map_err(|error| self.add_crash_hint(key, error))?;
         }
-        let sick: Vec<&NodeKey> = nodes.iter().filter(|key| !observed.is_healthy(key)).collect();
+        let unhealthy: Vec<&NodeKey> =
+            nodes.iter().filter(|key| !observed.is_healthy(key)).collect();
         let why = self.desired.status(&observed);
-        let first = sick.first().map(|key| (*key).clone());
+        let first = unhealthy.first().map(|key| (*key).clone());
         // Always keep the observation: the meaning of a failure depends on whether there was a
         // quorum.
-        *lock_ignoring_poison(&self.last) = observed;
+        *lock_ignoring_poison(&self.last_observed) = observed;
         let Some(first) = first else {
             *lock_ignoring_poison(&self.waiting) = None;
             return Ok(Ensure::NotNeeded);
@@ -153,7 +159,10 @@ impl ClusterWork<'_> {
             verb: verb.into(),
             no_block: false,
             timeout_ms: START_TIMEOUT_MS,
-            limits_shutdown: cluster::limits_shutdown(&lock_ignoring_poison(&self.last), key),
+            limits_shutdown: cluster::limits_shutdown(
+                &lock_ignoring_poison(&self.last_observed),
+                key,
+            ),
         };
         requests::control_unit(self.hosts, key, request).await
     }
@@ -168,12 +177,12 @@ impl ClusterWork<'_> {
 
     /// The error for a started member that is not healthy yet. It is retried until a timeout,
     /// unless the member cannot reach its peers.
-    async fn not_healthy_error(&self, key: &NodeKey, lacks: String) -> HostError {
+    async fn not_healthy_error(&self, key: &NodeKey, condition: String) -> HostError {
         let Waiting { since, is_diagnosed } =
             *lock_ignoring_poison(&self.waiting).get_or_insert_with(Waiting::new);
         let is_over = since.elapsed() >= HEALTH_TIMEOUT;
         if since.elapsed() < DIAGNOSE_AFTER || (is_diagnosed && !is_over) {
-            return HostError::NotYet(lacks);
+            return HostError::NotYet(condition);
         }
         if let Some(waiting) = &mut *lock_ignoring_poison(&self.waiting) {
             waiting.is_diagnosed = true;
@@ -185,7 +194,7 @@ impl ClusterWork<'_> {
             *lock_ignoring_poison(&self.waiting) = None;
             let host = &self.hosts.target(key).host;
             return HostError::refused(
-                format!("{}; {lacks}", fact.setup_error),
+                format!("{}; {condition}", fact.setup_error),
                 format!(
                     "correct the setting that `systemctl cat {unit}` shows on {host}, and apply \
                      again."
@@ -202,13 +211,13 @@ impl ClusterWork<'_> {
         }
         // A member that started listening between two probes looks like a firewall, so probe again.
         if !cluster::cut_off(&ClusterState::new(self.desired, &observed), &[key]).is_empty()
-            && let Some(error) = self.blocked_port(&[key], &lacks).await
+            && let Some(error) = self.blocked_port_error(&[key], &condition).await
         {
             *lock_ignoring_poison(&self.waiting) = None;
             return error;
         }
         if !is_over {
-            return HostError::NotYet(lacks);
+            return HostError::NotYet(condition);
         }
         *lock_ignoring_poison(&self.waiting) = None;
         let reason = unit_fact.map_or("", |unit| &unit.reason);
@@ -223,7 +232,7 @@ impl ClusterWork<'_> {
             lock_ignoring_poison(&self.notes).is_bootstrapped(),
         ));
         HostError::refused(
-            format!("{lacks} {} s after the start{log_excerpt}", HEALTH_TIMEOUT.as_secs()),
+            format!("{condition} {} s after the start{log_excerpt}", HEALTH_TIMEOUT.as_secs()),
             hints.join(" "),
         )
     }
@@ -233,20 +242,20 @@ impl ClusterWork<'_> {
         Observed::of(observe_hosts(self.hosts, &self.owner(), OBSERVE_TIMEOUT, request).await.0)
     }
 
-    /// The error for `problem`, if peer connections to or from these nodes are blocked.
-    async fn blocked_port(&self, keys: &[&NodeKey], problem: &str) -> Option<HostError> {
+    /// The error for `failure`, if peer connections to or from these nodes are blocked.
+    async fn blocked_port_error(&self, keys: &[&NodeKey], failure: &str) -> Option<HostError> {
         let state = ClusterState::new(self.desired, &self.diagnose().await);
         let cut_off = cluster::cut_off(&state, keys);
         (!cut_off.is_empty()).then(|| {
             HostError::refused(
-                format!("{}; {problem}", cut_off.join("; ")),
+                format!("{}; {failure}", cut_off.join("; ")),
                 cluster::firewall_hint_for_peers(&state),
             )
         })
     }
 
     /// Adds a hint for a member that crashes repeatedly, whose data may be corrupt.
-    fn crashed(&self, key: &NodeKey, error: HostError) -> HostError {
+    fn add_crash_hint(&self, key: &NodeKey, error: HostError) -> HostError {
         if !error.failed_with(Kind::UnitFailed) || self.healthy_peer(key).is_err() {
             return error;
         }
@@ -262,9 +271,13 @@ impl ClusterWork<'_> {
         )
     }
 
-    /// `moves` is whether the member changes its system user.
-    pub(super) async fn restart(&self, key: &NodeKey, moves: bool) -> Result<Ensure, HostError> {
-        if moves {
+    /// Restarts a member, and first changes its system user if `changes_user` is set.
+    pub(super) async fn restart(
+        &self,
+        key: &NodeKey,
+        changes_user: bool,
+    ) -> Result<Ensure, HostError> {
+        if changes_user {
             self.change_user(key).await?;
         }
         self.start_and_check(key, Verb::Restart).await?;
@@ -289,7 +302,8 @@ impl ClusterWork<'_> {
 
     /// The node whose member receives membership changes.
     fn healthy_peer(&self, key: &NodeKey) -> Result<NodeKey, HostError> {
-        let via = cluster::healthy_peer(self.desired, &lock_ignoring_poison(&self.last), key);
+        let via =
+            cluster::healthy_peer(self.desired, &lock_ignoring_poison(&self.last_observed), key);
         Ok(via?.clone())
     }
 
@@ -297,10 +311,11 @@ impl ClusterWork<'_> {
         self.move_aside(key).await.map(|_| Ensure::Updated)
     }
 
-    /// Returns where each of the member's directories has gone.
+    /// Moves the member's directories aside, and returns their new paths.
     pub(super) async fn move_aside(&self, key: &NodeKey) -> Result<Vec<String>, HostError> {
         let mut moved_to = Vec::new();
-        let now_ms = lock_ignoring_poison(&self.last).host(key).map_or(0, |host| host.now_ms);
+        let now_ms =
+            lock_ignoring_poison(&self.last_observed).host(key).map_or(0, |host| host.now_ms);
         // Move the WAL first: without it, the unit does not start.
         for path in self.current_configuration(key).paths(key).directories().into_iter().rev() {
             let request = SetDataAsideRequest {
@@ -325,9 +340,12 @@ impl ClusterWork<'_> {
         member_id: u64,
         peer_url: &str,
     ) -> Result<Ensure, HostError> {
-        let via =
-            cluster::healthy_peer_or_self(self.desired, &lock_ignoring_poison(&self.last), key)?
-                .clone();
+        let via = cluster::healthy_peer_or_self(
+            self.desired,
+            &lock_ignoring_poison(&self.last_observed),
+            key,
+        )?
+        .clone();
         let request = MemberRequest {
             etcd: Some(observe::member(self.desired, &via)),
             member_id,
@@ -338,10 +356,14 @@ impl ClusterWork<'_> {
     }
 
     /// Records on the hosts the peer URL that this step adds or removes. One host is enough.
-    pub(super) async fn note_before(&self, step: &cluster::Step) -> Result<(), HostError> {
+    pub(super) async fn record_peer_url(&self, step: &cluster::Step) -> Result<(), HostError> {
         let is_new = |key: &NodeKey| self.job.view.joining.contains(key);
-        let notes =
-            cluster::notes_before(step, self.desired, &lock_ignoring_poison(&self.last), is_new);
+        let notes = cluster::notes_before(
+            step,
+            self.desired,
+            &lock_ignoring_poison(&self.last_observed),
+            is_new,
+        );
         let writes = notes.into_iter().map(|(key, manifest)| async move {
             let mut request = self.request(Vec::new());
             request.manifest = Some(manifest.to_json());
@@ -367,7 +389,7 @@ impl ClusterWork<'_> {
                 format!(
                     "{}; {}",
                     error.line(),
-                    self.desired.status(&lock_ignoring_poison(&self.last))
+                    self.desired.status(&lock_ignoring_poison(&self.last_observed))
                 ),
                 "etcd adds a member only if the running members form a quorum of the enlarged \
                      cluster. Recover or replace the other members first.",
@@ -378,10 +400,10 @@ impl ClusterWork<'_> {
 
     pub(super) async fn promote(&self, key: &NodeKey, member_id: u64) -> Result<Ensure, HostError> {
         let (via, etcd) = self.query(self.route(key)?);
-        let (has_data, runs) = self.learner(key).await?;
+        let (has_data, is_running) = self.observe_learner(key).await?;
         if !has_data {
-            let lacks = format!("{} has no data yet", self.desired.label(key));
-            return Err(self.not_healthy_error(key, lacks).await);
+            let condition = format!("{} has no data yet", self.desired.label(key));
+            return Err(self.not_healthy_error(key, condition).await);
         }
         self.ensure(key, cluster::before_promotion(self.desired, key)).await?;
         let request = MemberRequest { etcd, member_id, peer_urls: Vec::new() };
@@ -391,7 +413,7 @@ impl ClusterWork<'_> {
             return Ok(Ensure::Updated);
         };
         // Transferring a large database takes longer than the usual wait for a "not yet" response.
-        let is_behind = runs && error.line().contains(LEARNER_NOT_READY);
+        let is_behind = is_running && error.line().contains(LEARNER_NOT_READY);
         let since = lock_ignoring_poison(&self.waiting).get_or_insert_with(Waiting::new).since;
         if since.elapsed() >= PROMOTION_PROBE_INTERVAL
             || (!is_behind && self.hosts.retry(&error) == Retry::Permanent)
@@ -399,8 +421,9 @@ impl ClusterWork<'_> {
             *lock_ignoring_poison(&self.waiting) = None;
             // A follower forwards the request to the leader's peer port.
             let involved = [key, &via];
-            if let Some(blocked) =
-                self.blocked_port(&involved[..if is_behind { 1 } else { 2 }], &error.line()).await
+            if let Some(blocked) = self
+                .blocked_port_error(&involved[..if is_behind { 1 } else { 2 }], &error.line())
+                .await
             {
                 return Err(blocked);
             }
@@ -409,7 +432,7 @@ impl ClusterWork<'_> {
     }
 
     /// Whether a joining member has its own data yet, and whether it is running.
-    async fn learner(&self, key: &NodeKey) -> Result<(bool, bool), HostError> {
+    async fn observe_learner(&self, key: &NodeKey) -> Result<(bool, bool), HostError> {
         let desired = self.current_configuration(key);
         let request = ObserveRequest {
             files: observe::data(&desired, key),
@@ -417,8 +440,8 @@ impl ClusterWork<'_> {
             ..ObserveRequest::default()
         };
         let response = self.hosts.observe(key, request).await?;
-        let runs = !response.units.iter().any(is_down);
+        let is_running = !response.units.iter().any(is_down);
         let facts = crate::remote::facts::from_response(response, &self.owner());
-        Ok((desired.paths(key).missing(&facts).is_none(), runs))
+        Ok((desired.paths(key).missing(&facts).is_none(), is_running))
     }
 }

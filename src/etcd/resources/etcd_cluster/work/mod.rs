@@ -25,7 +25,7 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-use host::proto::{EnsureRequest, maintain_request::Work as Care};
+use host::proto::{EnsureRequest, maintain_request::Work as Maintenance};
 use planner::{
     etcd_cluster::{
         ClusterState, Desired, Handover, InitialState, Note, Notes, Observed, Removal, Route, Run,
@@ -74,16 +74,16 @@ struct ClusterWork<'a> {
     revoked: BTreeSet<u64>,
     run: Mutex<Run>,
     steps: StepLog<'a>,
-    last: Mutex<Observed>,
+    last_observed: Mutex<Observed>,
     notes: Mutex<Notes>,
     archives: Mutex<BTreeMap<String, String>>,
     waiting: Mutex<Option<Waiting>>,
     /// When a step last changed something.
-    changed: Mutex<Option<Instant>>,
+    last_change_at: Mutex<Option<Instant>>,
     /// The members that the current full restart has stopped, and may have started again.
     stopped_together: Mutex<BTreeSet<NodeKey>>,
     /// The version that all members must reach before any step runs.
-    awaits: Option<Version>,
+    awaited_version: Option<Version>,
     is_version_reached: OnceCell<()>,
     root: OnceCell<String>,
     /// The node on whose host this apply has generated the token key.
@@ -93,7 +93,7 @@ struct ClusterWork<'a> {
 impl<'a> ClusterWork<'a> {
     /// The state at the latest observation.
     fn state(&self) -> ClusterState<'a> {
-        ClusterState::new(self.desired, &lock_ignoring_poison(&self.last))
+        ClusterState::new(self.desired, &lock_ignoring_poison(&self.last_observed))
     }
 
     fn new(
@@ -109,33 +109,33 @@ impl<'a> ClusterWork<'a> {
             revoked: &job.view.known.revoked() | &job.view.observed.revoked(),
             run: Mutex::new(run),
             steps: StepLog::default(),
-            awaits: None,
+            awaited_version: None,
             is_version_reached: OnceCell::new(),
             archives: Mutex::default(),
-            last: Mutex::default(),
+            last_observed: Mutex::default(),
             notes: Mutex::default(),
             waiting: Mutex::default(),
-            changed: Mutex::default(),
+            last_change_at: Mutex::default(),
             stopped_together: Mutex::default(),
             root: OnceCell::new(),
             token_key_source: OnceCell::new(),
         };
-        work.take(observed.clone());
+        work.record_observation(observed.clone());
         work
     }
 
     /// Whether the cluster may already hold data.
-    fn exists(&self) -> bool {
+    fn may_hold_data(&self) -> bool {
         may_hold_data(
             self.desired,
-            &lock_ignoring_poison(&self.last),
+            &lock_ignoring_poison(&self.last_observed),
             &lock_ignoring_poison(&self.notes),
         )
     }
 
-    fn take(&self, observed: Observed) {
+    fn record_observation(&self, observed: Observed) {
         lock_ignoring_poison(&self.notes).take(&observed);
-        *lock_ignoring_poison(&self.last) = observed;
+        *lock_ignoring_poison(&self.last_observed) = observed;
     }
 
     fn owner(&self) -> String {
@@ -170,7 +170,7 @@ impl<'a> ClusterWork<'a> {
         let departed = observe::Departed::of(
             self.desired,
             &self.job.view.known,
-            &lock_ignoring_poison(&self.last),
+            &lock_ignoring_poison(&self.last_observed),
         );
         Ok(observe::before_wave(self.hosts, self.desired, OBSERVE_TIMEOUT, is_creation, &departed)
             .await)
@@ -178,9 +178,9 @@ impl<'a> ClusterWork<'a> {
 
     /// The error for a host that became unreachable during this run, while it is still being waited
     /// for.
-    fn became_unreachable(&self, troubles: Vec<HostError>) -> Option<HostError> {
-        let last = lock_ignoring_poison(&self.last);
-        troubles.into_iter().find(|error| {
+    fn became_unreachable(&self, failures: Vec<HostError>) -> Option<HostError> {
+        let last = lock_ignoring_poison(&self.last_observed);
+        failures.into_iter().find(|error| {
             let key = error.key();
             let was_observed = key.is_some_and(|key| last.host(key).is_some());
             was_observed && error.is_unreachable() && self.retry(error) != Retry::Permanent
@@ -194,37 +194,38 @@ impl Work for ClusterWork<'_> {
 
     fn next(&self) -> BoxFuture<'_, Result<Next<Step>, HostError>> {
         Box::pin(async move {
-            let (mut facts, mut troubles) =
+            let (mut facts, mut failures) =
                 self.job.locked.observe(|| self.observe_hosts()).await??;
             ca_firewalls::add(&self.job.target.ca, &mut facts).await;
             let observed = Observed::of(facts).with_revoked(&self.revoked);
             let is_observed = observed.hosts.values().any(|fact| fact.known().is_some());
             if (lock_ignoring_poison(&self.run).needs_every_host(&observed) || !is_observed)
-                && !troubles.is_empty()
+                && !failures.is_empty()
             {
-                return Err(troubles.swap_remove(0));
+                return Err(failures.swap_remove(0));
             }
             if !is_observed {
                 return Err(HostError::NotYet("no host responds".to_owned()));
             }
             let plan = lock_ignoring_poison(&self.run).next(self.desired, &observed)?;
             let transient = || {
-                let elapsed = (*lock_ignoring_poison(&self.changed))?.elapsed();
+                let elapsed = (*lock_ignoring_poison(&self.last_change_at))?.elapsed();
                 Some(HostError::NotYet(transient_fault(&plan, &observed, elapsed)?.to_owned()))
             };
             let wave = plan.wave();
             if wave.is_empty()
                 && !plan.blocked.is_empty()
-                && let Some(error) = self.became_unreachable(troubles).or_else(transient)
+                && let Some(error) = self.became_unreachable(failures).or_else(transient)
             {
                 return Err(error);
             }
             lock_ignoring_poison(&self.run).follow(self.desired, &observed, &plan);
-            self.take(observed);
-            self.steps.expect(&plan.steps);
-            // Before the wave, whose steps write manifests concurrently.
+            self.record_observation(observed);
+            self.steps.update_restart_total(&plan.steps);
+            // The peer URLs are recorded before the wave, because its steps write manifests
+            // concurrently.
             for step in &wave {
-                self.note_before(step).await?;
+                self.record_peer_url(step).await?;
             }
             Ok(Next {
                 wave,
@@ -241,7 +242,7 @@ impl Work for ClusterWork<'_> {
             self.steps.complete(step, ensure, self.job.locked);
             lock_ignoring_poison(&self.run).complete(step);
             if ensure != Ensure::NotNeeded {
-                *lock_ignoring_poison(&self.changed) = Some(Instant::now());
+                *lock_ignoring_poison(&self.last_change_at) = Some(Instant::now());
             }
             Ok(ensure)
         })
@@ -253,7 +254,7 @@ impl Work for ClusterWork<'_> {
 
     fn may_overlap(&self, running: &Step, next: &Step) -> bool {
         lock_ignoring_poison(&self.run).may_overlap(
-            &lock_ignoring_poison(&self.last),
+            &lock_ignoring_poison(&self.last_observed),
             running,
             next,
         )
@@ -270,7 +271,7 @@ impl Work for ClusterWork<'_> {
 }
 
 /// Only steps of later waves lack their member's ID, and each wave is planned again.
-fn listed(member_id: Option<u64>) -> Result<u64, HostError> {
+fn require_member_id(member_id: Option<u64>) -> Result<u64, HostError> {
     member_id.ok_or_else(|| HostError::NotYet("the member is not in the member list".to_owned()))
 }
 
@@ -300,10 +301,12 @@ impl ClusterWork<'_> {
             Step::ChangeFormat { node, line, is_older } => {
                 self.change_format(node, line, *is_older).await
             }
-            Step::Defragment { node, .. } => self.maintain(node, Care::Defragment, "").await,
+            Step::Defragment { node, .. } => self.maintain(node, Maintenance::Defragment, "").await,
             Step::Compact { node } => self.compact(node).await,
-            Step::Disarm { node } => self.maintain(node, Care::Disarm, "").await,
-            Step::DisarmCorrupt { node } => self.maintain(node, Care::DisarmCorrupt, "").await,
+            Step::Disarm { node } => self.maintain(node, Maintenance::Disarm, "").await,
+            Step::DisarmCorrupt { node } => {
+                self.maintain(node, Maintenance::DisarmCorrupt, "").await
+            }
             Step::RestoreMembers { nodes, stops, .. } => self.restore(nodes, *stops).await,
             Step::ForceNewCluster { node } => self.force_new_cluster(node).await,
             Step::KeepCertificates { node, .. } => self.keep_certificates(node).await,
@@ -317,17 +320,18 @@ impl ClusterWork<'_> {
                 }
                 Ok(Ensure::Updated)
             }
-            Step::AwaitHealthy { nodes } => self.healthy(nodes).await,
+            Step::AwaitHealthy { nodes } => self.check_healthy(nodes).await,
             Step::FinishBootstrap { node } => {
                 self.write_without_restart(node, InitialState::Existing, Note::Bootstrapped).await
             }
             Step::MoveLeader { node, to } => {
-                let successor =
-                    lock_ignoring_poison(&self.last).member(to).map_or(0, |etcd| etcd.member_id);
+                let successor = lock_ignoring_poison(&self.last_observed)
+                    .member(to)
+                    .map_or(0, |etcd| etcd.member_id);
                 self.move_leader(Route::Own(node.clone()), successor).await
             }
             Step::UpdateMember { node, member_id, peer_url } => {
-                self.update_member(node, listed(*member_id)?, peer_url).await
+                self.update_member(node, require_member_id(*member_id)?, peer_url).await
             }
             Step::RestartMember { node, user, .. } => self.restart(node, user.is_some()).await,
             Step::Reconnect { nodes } => self.reconnect(nodes).await,
@@ -336,21 +340,24 @@ impl ClusterWork<'_> {
             Step::SetDataAside { node } => self.set_aside(node).await,
             Step::ChangeDisks { node, .. } => self.change_disks(node).await,
             Step::RemoveMember { node, member_id, why: Removal::Withdrawn } => {
-                self.hand_over(*member_id, |last| Handover::to_old(last, node)).await
+                self.hand_over_and_remove(*member_id, |last| Handover::to_old(last, node)).await
             }
             Step::RemoveOldMember { member_id: id, .. } => {
-                self.hand_over(*id, |last| Handover::from_old(self.desired, last, *id)).await
+                self.hand_over_and_remove(*id, |last| Handover::from_old(self.desired, last, *id))
+                    .await
             }
             Step::RemoveMember { node, member_id, .. } => {
                 self.remove(self.route(node)?, *member_id).await
             }
             Step::RetireMember { node, member_id: id, .. } => {
-                self.hand_over(*id, |last| Handover::from_former(self.desired, last, node, *id))
-                    .await
+                self.hand_over_and_remove(*id, |last| {
+                    Handover::from_former(self.desired, last, node, *id)
+                })
+                .await
             }
             Step::AddLearner { node } => self.add_learner(node).await,
             Step::PromoteLearner { node, member_id } => {
-                self.promote(node, listed(*member_id)?).await
+                self.promote(node, require_member_id(*member_id)?).await
             }
             Step::ClaimCreation { node } => self.job.claim(node).await,
         }

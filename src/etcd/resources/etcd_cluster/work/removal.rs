@@ -16,7 +16,7 @@ use crate::{etcd_cluster::observe, remote::requests::ensured};
 
 impl ClusterWork<'_> {
     pub(super) fn route(&self, key: &NodeKey) -> Result<Route, Diagnostic> {
-        Route::of(self.desired, &lock_ignoring_poison(&self.last), key)
+        Route::of(self.desired, &lock_ignoring_poison(&self.last_observed), key)
     }
 
     /// The node whose host sends a request, and its query.
@@ -30,12 +30,13 @@ impl ClusterWork<'_> {
     }
 
     /// Removes a running member. That is safe even if it keeps the leadership.
-    pub(super) async fn hand_over(
+    pub(super) async fn hand_over_and_remove(
         &self,
         member_id: u64,
         plan: impl FnOnce(&Observed) -> Result<Handover, Diagnostic>,
     ) -> Result<Ensure, HostError> {
-        let Handover { leader, successor, route } = plan(&lock_ignoring_poison(&self.last))?;
+        let Handover { leader, successor, route } =
+            plan(&lock_ignoring_poison(&self.last_observed))?;
         for leader in leader {
             if let Err(error) = self.move_leader(leader, successor).await {
                 tracing::warn!(%error, "the departing member did not transfer leadership");

@@ -26,7 +26,7 @@ impl ClusterWork<'_> {
         if backup.replay.deltas.is_empty() {
             return Ok(());
         }
-        let links = &self.delta_links(&backup.replay.deltas).await?;
+        let links = &self.delta_download_requests(&backup.replay.deltas).await?;
         let replays = parts.iter().zip(downloaded).map(|(part, reaches_bucket)| async move {
             if *reaches_bucket && !links.is_empty() {
                 if let Some(replayed) =
@@ -55,7 +55,7 @@ impl ClusterWork<'_> {
         } else {
             return Ok(());
         };
-        Err(self.discard(parts, backup, error).await)
+        Err(self.delete_staged_snapshots(parts, backup, error).await)
     }
 
     async fn replay_on(

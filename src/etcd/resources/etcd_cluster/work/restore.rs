@@ -26,19 +26,20 @@ use crate::{
 };
 
 /// Deletes a staged snapshot, and what an unfinished download of it has left.
-fn without_snapshot(path: String) -> Vec<Item> {
+fn snapshot_removals(path: String) -> Vec<Item> {
     vec![Item::Absent(format!("{path}.part")), Item::Absent(path)]
 }
 
 impl ClusterWork<'_> {
-    /// Nothing is stopped before every host has built its new data.
+    /// Restores the data of `nodes`. No member is stopped before every host has built its new data.
     pub(super) async fn restore(
         &self,
         nodes: &[NodeKey],
         stops: bool,
     ) -> Result<Ensure, HostError> {
-        let from = cluster::backup_to_restore(self.desired, &lock_ignoring_poison(&self.last));
-        let backup = Box::pin(self.open(&from)).await?;
+        let from =
+            cluster::backup_to_restore(self.desired, &lock_ignoring_poison(&self.last_observed));
+        let backup = Box::pin(self.open_backup(&from)).await?;
         let unsuitable = match &backup.manifest {
             Some(manifest) => cluster::check_backup(self.desired, manifest),
             None => cluster::too_large(self.desired, backup.size()),
@@ -48,7 +49,7 @@ impl ClusterWork<'_> {
         }
         let bump = cluster::revision_bump(
             self.desired,
-            &lock_ignoring_poison(&self.last),
+            &lock_ignoring_poison(&self.last_observed),
             backup.manifest.as_ref(),
         );
         let in_progress = Restored::begin(self.desired.restore.as_ref(), backup.name.clone(), bump);
@@ -57,7 +58,7 @@ impl ClusterWork<'_> {
         let staging = parts.iter().map(|part| self.stage(*part, &backup, &rules));
         let downloaded = match try_join_all(staging).await {
             Ok(downloaded) => downloaded,
-            Err(error) => return Err(self.discard(&parts, &backup, error).await),
+            Err(error) => return Err(self.delete_staged_snapshots(&parts, &backup, error).await),
         };
         Box::pin(self.replay(&parts, &downloaded, &backup, &rules)).await?;
         let prepare = async |key| {
@@ -73,8 +74,10 @@ impl ClusterWork<'_> {
         try_join_all(early.map(|part| prepare(part.key)).collect::<Vec<_>>()).await?;
         if stops {
             tracing::info!("stopping all members to replace their data");
-            try_join_all(nodes.iter().map(|key| self.mark(key, &in_progress, false))).await?;
-            let shutdown = cluster::shutdown(self.desired, &lock_ignoring_poison(&self.last));
+            try_join_all(nodes.iter().map(|key| self.record_restore(key, &in_progress, false)))
+                .await?;
+            let shutdown =
+                cluster::shutdown(self.desired, &lock_ignoring_poison(&self.last_observed));
             for (action, nodes) in shutdown {
                 let verb = match action {
                     Shutdown::Disable => Verb::Disable,
@@ -87,11 +90,11 @@ impl ClusterWork<'_> {
         Ok(Ensure::Updated)
     }
 
-    async fn open(&self, from: &str) -> Result<Backup, HostError> {
+    async fn open_backup(&self, from: &str) -> Result<Backup, HostError> {
         if let Some(Ok(source)) = DiskSource::parse(from) {
             return disk_source::open(self.hosts, self.desired, &source).await;
         }
-        let lineage = cluster::lineage(self.desired, &lock_ignoring_poison(&self.last));
+        let lineage = cluster::lineage(self.desired, &lock_ignoring_poison(&self.last_observed));
         let subject = restore::Subject { name: &self.desired.name, lineage };
         let backup = restore::find(&self.job.config.restore.or_default(), subject, from).await;
         backup.map_err(|error| HostError::refused(error.to_string(), error.hint()))
@@ -99,7 +102,7 @@ impl ClusterWork<'_> {
 
     /// Deletes the snapshots after `error`, and returns it. Any that remain are in the hosts'
     /// ledgers, and are deleted by the next restore or with the cluster.
-    pub(super) async fn discard(
+    pub(super) async fn delete_staged_snapshots(
         &self,
         parts: &[NodeRestore<'_>],
         backup: &Backup,
@@ -107,7 +110,7 @@ impl ClusterWork<'_> {
     ) -> HostError {
         let discard = |key| {
             let snapshot = Restoration::new(self.desired, key, &backup.name).snapshot;
-            self.ensure(key, without_snapshot(snapshot))
+            self.ensure(key, snapshot_removals(snapshot))
         };
         let nodes = parts.iter().map(|part| part.key);
         let reachable = nodes.filter(|key| !error.is_unreachable() || error.key() != Some(key));
@@ -118,7 +121,7 @@ impl ClusterWork<'_> {
     }
 
     fn data_request(&self, key: &NodeKey, in_progress: &Restored) -> RestoreDataRequest {
-        let paths = lock_ignoring_poison(&self.last).located(self.desired, key).paths(key);
+        let paths = lock_ignoring_poison(&self.last_observed).located(self.desired, key).paths(key);
         let restoration = Restoration::new(self.desired, key, &in_progress.backup);
         RestoreDataRequest {
             owner: self.owner(),
@@ -158,7 +161,7 @@ impl ClusterWork<'_> {
                 unit: names::unit(&self.desired.name, key),
                 verb: verb.into(),
                 limits_shutdown: cluster::tolerates_short_shutdown(
-                    &lock_ignoring_poison(&self.last),
+                    &lock_ignoring_poison(&self.last_observed),
                     key,
                 ),
                 ..ControlUnitRequest::default()
@@ -168,7 +171,7 @@ impl ClusterWork<'_> {
         try_join_all(controls).await.map(|_| ())
     }
 
-    pub(super) async fn mark(
+    pub(super) async fn record_restore(
         &self,
         key: &NodeKey,
         in_progress: &Restored,
@@ -245,7 +248,7 @@ impl ClusterWork<'_> {
         in_progress: &Restored,
     ) -> Result<(), HostError> {
         let replaces = matches!(build, Build::BeforeShutdown | Build::AfterShutdown);
-        let located = lock_ignoring_poison(&self.last).located(self.desired, key);
+        let located = lock_ignoring_poison(&self.last_observed).located(self.desired, key);
         let mut request = self.data_request(key, in_progress);
         if replaces {
             // The member may have been a learner, and is a voter from now on.
@@ -264,14 +267,14 @@ impl ClusterWork<'_> {
             if build == Build::NewAfterStop {
                 self.control_all(&[key], Verb::Stop).await?;
             }
-            self.mark(key, in_progress, true).await?;
+            self.record_restore(key, in_progress, true).await?;
         }
         let snapshot = request.snapshot.clone();
         self.restore_data(key, request).await?;
         if replaces {
-            self.mark(key, in_progress, true).await?;
+            self.record_restore(key, in_progress, true).await?;
         }
-        let mut items = without_snapshot(snapshot);
+        let mut items = snapshot_removals(snapshot);
         items.push(cluster::kept_rules(self.desired, key, None));
         self.ensure(key, items).await?;
         Ok(())

@@ -25,7 +25,8 @@ use crate::{
 
 type Error = executor::Error<String, HostError>;
 
-/// Performs tasks until the planner has none left. After a failure, those are its rollbacks.
+/// Performs tasks until the planner has none left. After a failure, the remaining tasks are
+/// rollbacks.
 pub(crate) async fn run(
     job: Job<'_, EtcdCluster>,
     limits: Limits,
@@ -163,17 +164,17 @@ impl<'a, 'b> Apply<'a, 'b> {
         let guards = self.previous.iter().fold(guards, Run::after);
         let mut work = ClusterWork::new(self.job, &target.desired, guards, &self.observed);
         work.steps.progress = self.progress;
-        work.awaits.clone_from(&target.awaits);
+        work.awaited_version.clone_from(&target.awaits);
         let limits = Limits {
             timeout: self.limits.timeout.saturating_sub(self.started.elapsed()),
             ..self.limits.clone()
         };
         let result = on_hosts::run(&work, limits).await;
-        self.exists |= work.exists();
+        self.exists |= work.may_hold_data();
         self.previous = Some(lock_ignoring_poison(&work.run).clone());
         let archives = self.archives.entry(target.desired.version.clone()).or_default();
         archives.append(&mut lock_ignoring_poison(&work.archives));
-        self.observed = work.last.into_inner().unwrap_or_default();
+        self.observed = work.last_observed.into_inner().unwrap_or_default();
         self.converged.clone_from(&self.observed);
         result
     }

@@ -13,16 +13,16 @@ use super::{ClusterWork, lock_ignoring_poison};
 use crate::{etcd_cluster::restored::are_lost_rules_announced, restore::Backup};
 
 impl ClusterWork<'_> {
-    /// Returns them as JSON, or an empty string. They are also written to the hosts, because a
-    /// resumed restore must use the same ones, and the data that they came from has been moved
-    /// aside by then.
+    /// Returns the users and roles as JSON, or an empty string. They are also written to the hosts,
+    /// because a resumed restore must use the same ones, and the data that they came from has been
+    /// moved aside by then.
     pub(super) async fn keep_rules(
         &self,
         nodes: &[NodeKey],
         backup: &Backup,
     ) -> Result<String, HostError> {
         let is_resumed =
-            backup_in_progress(self.desired, &lock_ignoring_poison(&self.last)).is_some();
+            backup_in_progress(self.desired, &lock_ignoring_poison(&self.last_observed)).is_some();
         let sources = if is_resumed || self.desired.keeps_rules() { nodes } else { &[] };
         let reads = sources.iter().map(|key| {
             let request = ReadRulesRequest {

@@ -55,7 +55,7 @@ impl ClusterWork<'_> {
     /// Issues a certificate. If the CA fails and other steps can run without it, the step is
     /// deferred.
     pub(super) async fn issue(&self, key: &NodeKey, role: Role) -> Result<Ensure, HostError> {
-        let last = lock_ignoring_poison(&self.last).clone();
+        let last = lock_ignoring_poison(&self.last_observed).clone();
         if lock_ignoring_poison(&self.run).defers_signing(self.desired, &last) {
             return Ok(Ensure::NotNeeded);
         }
@@ -86,7 +86,7 @@ impl ClusterWork<'_> {
     /// Reads the root certificate from a member, so that the CA is needed only for signing.
     pub(super) async fn find_root(&self) -> Result<String, HostError> {
         let path = self.desired.issuer.root_path();
-        let last = lock_ignoring_poison(&self.last).clone();
+        let last = lock_ignoring_poison(&self.last_observed).clone();
         let has_root = |key: &&NodeKey| {
             let host = last.host(key);
             host.is_some_and(|host| host.files.contains_key(&path))

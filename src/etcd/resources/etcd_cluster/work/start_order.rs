@@ -37,7 +37,8 @@ impl ClusterWork<'_> {
     /// Members without data start together, and those with data one after another. A host that
     /// fails or stalls does not keep the remaining members from starting.
     pub(super) async fn start_all(&self, nodes: &[NodeKey]) -> Result<(), HostError> {
-        let has_data = |key: &NodeKey| lock_ignoring_poison(&self.last).has_data(self.desired, key);
+        let has_data =
+            |key: &NodeKey| lock_ignoring_poison(&self.last_observed).has_data(self.desired, key);
         let results = if nodes.iter().any(has_data) {
             // The mutex is fair, so the members start in the order of `nodes`.
             let queue = Mutex::new(());

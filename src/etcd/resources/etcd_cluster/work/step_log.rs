@@ -30,7 +30,7 @@ impl StepLog<'_> {
         }
     }
 
-    pub(super) fn expect(&self, left: &[Step]) {
+    pub(super) fn update_restart_total(&self, left: &[Step]) {
         let (done, total) = &mut *lock_ignoring_poison(&self.restarts);
         *total =
             *done + left.iter().filter(|step| matches!(step, Step::RestartMember { .. })).count();

@@ -27,10 +27,10 @@ impl ClusterWork<'_> {
     /// Copies a member's certificates and records how it is run. The member keeps serving, and
     /// anything that would block its migration fails here.
     pub(super) async fn keep_certificates(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        let host = lock_ignoring_poison(&self.last).host(key).cloned().unwrap_or_default();
+        let host = lock_ignoring_poison(&self.last_observed).host(key).cloned().unwrap_or_default();
         let known = Origin::of_copies(&self.state(), key);
         let mut origin = known.map_or_else(|| Origin::find(self.desired, key, &host), Ok)?;
-        let noted = lock_ignoring_poison(&self.last).origin(key).map(|noted| noted.client);
+        let noted = lock_ignoring_poison(&self.last_observed).origin(key).map(|noted| noted.client);
         if origin.is_untouched && noted.as_ref() != Some(&origin.client) {
             origin.client = self.accepted_client(key, &origin, &host).await?;
         }
@@ -59,7 +59,7 @@ impl ClusterWork<'_> {
     /// The certificates that the members present to clients, before and after they converge. An
     /// unreachable host is left out, because a lost bundle must be restored without it.
     async fn server_fingerprints(&self) -> BTreeSet<Pin> {
-        let observed = lock_ignoring_poison(&self.last).clone();
+        let observed = lock_ignoring_poison(&self.last_observed).clone();
         let keys = self.desired.nodes.keys().filter(|key| observed.host(key).is_some());
         let queries = keys.map(|key| {
             let paths =
@@ -174,7 +174,10 @@ impl ClusterWork<'_> {
             copies: copies.collect(),
             replaced: files.into_iter().map(|file| file.path).collect(),
             stops,
-            limits_shutdown: cluster::limits_shutdown(&lock_ignoring_poison(&self.last), key),
+            limits_shutdown: cluster::limits_shutdown(
+                &lock_ignoring_poison(&self.last_observed),
+                key,
+            ),
         };
         let response = self.hosts.call(key, "TakeOver", rpc!(take_over, request)).await?;
         Ok(ensured(response.outcome()))

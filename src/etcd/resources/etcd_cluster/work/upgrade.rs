@@ -23,7 +23,7 @@ impl ClusterWork<'_> {
     /// Waits until the members have reached the version of the last rollout. The cluster version
     /// changes a few seconds after the last member, and the storage version follows.
     pub(super) async fn await_cluster_version(&self) -> Result<(), HostError> {
-        let Some(version) = &self.awaits else {
+        let Some(version) = &self.awaited_version else {
             return Ok(());
         };
         let line = format!("3.{}", version.minor);
@@ -58,7 +58,7 @@ impl ClusterWork<'_> {
         Ok(())
     }
 
-    async fn refuse_v2(&self, key: &NodeKey, binary: String) -> Result<(), HostError> {
+    async fn check_no_v2_data(&self, key: &NodeKey, binary: String) -> Result<(), HostError> {
         let desired = self.current_configuration(key);
         let paths = desired.paths(key);
         let request = FindV2ContentRequest {
@@ -87,7 +87,8 @@ impl ClusterWork<'_> {
     pub(super) async fn keep_snapshot(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let desired = self.desired;
         let checks = cluster::v2_checks(&self.state());
-        try_join_all(checks.into_iter().map(|(key, binary)| self.refuse_v2(key, binary))).await?;
+        try_join_all(checks.into_iter().map(|(key, binary)| self.check_no_v2_data(key, binary)))
+            .await?;
         let members = desired.nodes.iter().map(|(other, node)| {
             let query = observe::remote_member(desired, key, desired.client_url(node));
             (other.to_string(), query)
