@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-/// Where the registries list it.
+/// The provider's source address in the registry.
 const ADDRESS: &str = "registry.opentofu.org/etcd-fleet/etcd";
 
 fn main() -> ExitCode {

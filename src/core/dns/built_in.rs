@@ -20,12 +20,12 @@ use hickory_resolver::{
 use tokio::time::timeout;
 
 /// Shorter than glibc's 5 s, because the connect timeouts of HTTP clients include the lookup.
-const NEXT_SERVER: Duration = Duration::from_secs(2);
+const NEXT_SERVER_DELAY: Duration = Duration::from_secs(2);
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) fn lookup(host: &str) -> BoxFuture<'_, io::Result<Vec<IpAddr>>> {
     Box::pin(async move {
-        let listed = listed(&Hosts::from_system().unwrap_or_default(), host);
+        let listed = lookup_in_hosts_file(&Hosts::from_system().unwrap_or_default(), host);
         if !listed.is_empty() {
             return Ok(listed);
         }
@@ -36,7 +36,7 @@ pub(crate) fn lookup(host: &str) -> BoxFuture<'_, io::Result<Vec<IpAddr>>> {
     })
 }
 
-fn listed(hosts: &Hosts, host: &str) -> Vec<IpAddr> {
+fn lookup_in_hosts_file(hosts: &Hosts, host: &str) -> Vec<IpAddr> {
     let Ok(name) = Name::from_str_relaxed(host) else { return Vec::new() };
     let mut addresses = Vec::new();
     for kind in [RecordType::A, RecordType::AAAA] {
@@ -65,7 +65,7 @@ async fn ask_in_order(
         let builder = TokioResolver::builder_with_config(alone, TokioRuntimeProvider::default());
         let resolver = builder.with_options(options.clone()).build()?;
         pending.push(async move { Ok(resolver.lookup_ip(host).await?.iter().collect()) });
-        match timeout(NEXT_SERVER, pending.next()).await {
+        match timeout(NEXT_SERVER_DELAY, pending.next()).await {
             Ok(Some(Ok(addresses))) => return Ok(addresses),
             Ok(Some(Err(error))) => failure = error,
             Ok(None) | Err(_) => {}
@@ -156,7 +156,8 @@ mod tests {
 
     #[tokio::test]
     async fn the_second_server_does_not_overrule_a_slow_one() {
-        let slow = answering(ResponseCode::NoError, NEXT_SERVER + NEXT_SERVER / 4).await;
+        let slow =
+            answering(ResponseCode::NoError, NEXT_SERVER_DELAY + NEXT_SERVER_DELAY / 4).await;
         assert!(resolves([slow, answering(ResponseCode::NXDomain, Duration::ZERO).await]).await);
     }
 
@@ -164,6 +165,6 @@ mod tests {
     fn one_address_family_in_the_hosts_file_is_enough() {
         let mut hosts = Hosts::default();
         hosts.read_hosts_conf(&b"192.0.2.1 one.corp.test one # etcd"[..]).expect("a hosts file");
-        assert_eq!(listed(&hosts, "One"), [ADDRESS]);
+        assert_eq!(lookup_in_hosts_file(&hosts, "One"), [ADDRESS]);
     }
 }

@@ -25,12 +25,12 @@ pub async fn lookup(host: &str) -> io::Result<Vec<IpAddr>> {
 
 /// The builder for every HTTP client. It resolves names with [`lookup`].
 pub fn client_builder() -> reqwest::ClientBuilder {
-    reqwest::Client::builder().dns_resolver(ForHttp)
+    reqwest::Client::builder().dns_resolver(HttpResolver)
 }
 
-struct ForHttp;
+struct HttpResolver;
 
-impl Resolve for ForHttp {
+impl Resolve for HttpResolver {
     fn resolve(&self, name: Name) -> Resolving {
         Box::pin(async move {
             let found = lookup(name.as_str()).await?.into_iter();

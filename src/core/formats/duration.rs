@@ -27,10 +27,11 @@ pub fn milliseconds(text: &str) -> Option<u64> {
     Some(total)
 }
 
-/// A sentence, after a space, with the valid spelling of a duration that has days, a fraction,
-/// spaces or long unit names. Empty for any other text.
+/// Suggests the valid spelling of a duration that has days, a fraction, spaces or long unit names.
+/// The result is a sentence with a leading space, or is empty for any other text.
 pub fn spelling(text: &str) -> String {
-    let Some(total) = lenient(text).filter(|total| *total > 0 && milliseconds(text).is_none())
+    let Some(total) =
+        parse_lenient(text).filter(|total| *total > 0 && milliseconds(text).is_none())
     else {
         return String::new();
     };
@@ -45,7 +46,7 @@ pub fn spelling(text: &str) -> String {
     format!(" Write \"{spelled}\": the units are h, m, s and ms, after whole numbers.")
 }
 
-fn lenient(text: &str) -> Option<u64> {
+fn parse_lenient(text: &str) -> Option<u64> {
     let text: String = crate::text::word(text).split_whitespace().collect();
     let mut rest = text.as_str();
     let mut total = 0_u64;

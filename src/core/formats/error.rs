@@ -2,8 +2,8 @@
 
 use std::error::Error;
 
-/// What the layers of the HTTP clients add to a cause, without saying more than it does.
-const LAYERS: [&str; 7] = [
+/// The messages in which the layers of the HTTP clients wrap a cause. They add no information.
+const WRAPPER_MESSAGES: [&str; 7] = [
     "client error (Connect)",
     "client error (SendRequest)",
     "dispatch failure",
@@ -19,7 +19,7 @@ pub fn chain(error: &dyn Error) -> String {
     let mut parts: Vec<String> = Vec::new();
     for error in std::iter::successors(Some(error), |&error| error.source()) {
         let text = error.to_string();
-        let is_layer = error.source().is_some() && LAYERS.contains(&text.as_str());
+        let is_layer = error.source().is_some() && WRAPPER_MESSAGES.contains(&text.as_str());
         if !is_layer && !parts.iter().any(|earlier| earlier.contains(&text)) {
             parts.push(text);
         }

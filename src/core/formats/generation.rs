@@ -12,23 +12,24 @@ pub struct Generation {
     /// The configuration that it applied.
     #[serde(flatten)]
     pub digests: Digests,
-    /// Its user, machine and working directory.
+    /// The user, machine and working directory of that update.
     pub by: String,
 }
 
 /// What identifies a configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Digests {
-    /// Its SHA-256.
+    /// The SHA-256 of the configuration.
     pub configuration: String,
-    /// The same without the arguments that a state that is behind may revert. Only clusters have
-    /// such arguments.
+    /// The SHA-256 of the configuration without the arguments that an outdated state may revert.
+    /// Only clusters have such arguments.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub irreversible: Option<String>,
 }
 
 impl Generation {
-    /// A creation writes no record, because no state can be behind it.
+    /// The generation after a creation. A creation writes no record, because no state can be older
+    /// than it.
     pub const FIRST: u32 = 1;
 
     /// The generation of the resource `id` on a host whose file has this text, or is missing.

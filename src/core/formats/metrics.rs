@@ -4,7 +4,8 @@ use std::{collections::BTreeMap, fmt};
 
 use crate::name::Name;
 
-/// What only a renewal timer can keep current: the free disk space, and whether the CAs respond.
+/// The metrics that only a renewal timer can keep current: the free disk space, and whether the CAs
+/// respond.
 pub const REPORT_FILE: &str = "/var/lib/etcd-node/metrics/report.prom";
 
 /// The certificates on a host.

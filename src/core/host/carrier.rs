@@ -31,11 +31,11 @@ pub struct Wire {
 /// The transport of a connection. A trait object to reduce compile time: the compiler analyzes
 /// everything that a future holds again in each function, and the SSH types are large.
 pub(crate) trait Carrier: Send + Sync {
-    /// Whether it is not known to be closed.
+    /// Whether the connection is open, as far as is known without contacting the peer.
     fn is_open(&self) -> bool;
 
     /// Whether the peer responds within `limit`.
-    fn answers(&self, limit: Duration) -> BoxFuture<'_, bool>;
+    fn responds_within(&self, limit: Duration) -> BoxFuture<'_, bool>;
 
     /// How the helper ended. This arrives just after the end of its output.
     fn ending(&self) -> BoxFuture<'_, Option<Ending>>;
@@ -59,7 +59,7 @@ impl Carrier for Ssh {
         self.program.ending().is_none() && !self.session.handle.is_closed()
     }
 
-    fn answers(&self, limit: Duration) -> BoxFuture<'_, bool> {
+    fn responds_within(&self, limit: Duration) -> BoxFuture<'_, bool> {
         Box::pin(self.session.is_alive(limit))
     }
 
@@ -81,7 +81,7 @@ impl Carrier for Reporter {
         !self.session.handle.is_closed()
     }
 
-    fn answers(&self, limit: Duration) -> BoxFuture<'_, bool> {
+    fn responds_within(&self, limit: Duration) -> BoxFuture<'_, bool> {
         Box::pin(self.session.is_alive(limit))
     }
 
@@ -104,7 +104,7 @@ impl Carrier for watch::Receiver<bool> {
         *self.borrow()
     }
 
-    fn answers(&self, _: Duration) -> BoxFuture<'_, bool> {
+    fn responds_within(&self, _: Duration) -> BoxFuture<'_, bool> {
         Box::pin(ready(self.is_open()))
     }
 

@@ -24,13 +24,13 @@ pub(crate) const ANSWER_LIMIT: usize = 4 << 20;
 
 /// A value received from a host.
 pub(crate) trait Sent {
-    /// Sanitizes its strings ([`text::plain`]).
+    /// Sanitizes its strings ([`text::sanitize_if_needed`]).
     fn make_printable(&mut self);
 }
 
 impl Sent for String {
     fn make_printable(&mut self) {
-        if let Some(plain) = text::plain(self) {
+        if let Some(plain) = text::sanitize_if_needed(self) {
             *self = plain;
         }
     }

@@ -125,7 +125,7 @@ pub enum Error {
     },
     /// The connection broke after the login and before the helper was ready.
     #[error("the connection to {host} was lost while {doing}")]
-    Cut {
+    ConnectionLost {
         host: String,
         /// The activity.
         doing: &'static str,
@@ -169,7 +169,7 @@ fn quoted(output: &str) -> String {
 /// Why the key of a host cannot be trusted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HostKeyError {
-    /// No source lists it.
+    /// No source of known hosts lists the key.
     #[error("the host key of {host} is unknown: it presents {kind} {fingerprint}")]
     Unknown {
         /// As in known hosts, with the port if it is not 22.
@@ -204,7 +204,7 @@ pub enum HostKeyError {
         /// The line for the new key.
         line: String,
     },
-    /// It is not the key that is pinned.
+    /// The presented key differs from the configured `host_key`.
     #[error(
         "the host key of {host} does not match host_key: it presents {kind} {fingerprint}, but \
          {pinned} is configured"
@@ -221,7 +221,7 @@ pub enum HostKeyError {
         /// The public key that it presents.
         key: String,
     },
-    /// It is not the key that was pinned on first use.
+    /// The presented key differs from the one that was pinned on first use.
     #[error(
         "the host key of {host} has changed since it was pinned: it presents {kind} \
          {fingerprint}, but the state has {pinned}"
@@ -348,7 +348,7 @@ impl Error {
         match self {
             Self::Refused { .. }
             | Self::Connect { .. }
-            | Self::Cut { .. }
+            | Self::ConnectionLost { .. }
             | Self::Forward { .. }
             | Self::Timeout { .. } => true,
             // sshd drops connections silently when too many are unauthenticated (MaxStartups).
@@ -372,8 +372,8 @@ impl Error {
         }
     }
 
-    /// Whether the host was unreachable, which is a fact about it. A rejected login is a
-    /// configuration error instead.
+    /// Whether the host was unreachable, which is an observation about the host. A rejected login
+    /// is a configuration error instead.
     pub fn is_unreachable(&self) -> bool {
         match self {
             Self::Resolve { .. }
@@ -382,7 +382,7 @@ impl Error {
             | Self::Connect { .. }
             | Self::Handshake { .. }
             | Self::Forward { .. }
-            | Self::Cut { .. } => true,
+            | Self::ConnectionLost { .. } => true,
             Self::Proxy { is_misconfigured, .. } => !is_misconfigured,
             Self::Bastion { source, .. } => source.is_unreachable(),
             _ => false,
@@ -409,7 +409,10 @@ impl Error {
             Self::Login { was_rejected, is_cut, .. } => *was_rejected || *is_cut,
             Self::Start { refusal, .. } => matches!(
                 refusal,
-                Refusal::Booting | Refusal::SudoNotAllowed | Refusal::Killed | Refusal::Silent
+                Refusal::Booting
+                    | Refusal::SudoNotAllowed
+                    | Refusal::Killed
+                    | Refusal::NotReadyInTime
             ),
             Self::Bastion { source, .. } => source.may_be_booting() && !source.is_wrong_password(),
             _ => self.is_unreachable(),
@@ -454,10 +457,10 @@ impl Error {
     }
 
     /// The state of the host after this error, as a sentence.
-    pub fn holds(&self) -> String {
+    pub fn current_state(&self) -> String {
         match self {
-            Self::Start { host, refusal, .. } => refusal.holds(host),
-            Self::Cut { host, .. } => {
+            Self::Start { host, refusal, .. } => refusal.current_state(host),
+            Self::ConnectionLost { host, .. } => {
                 format!("Nothing outside /opt/etcd-node/cache was changed on {host}.")
             }
             _ => "Nothing was changed on the host.".to_owned(),
@@ -560,9 +563,11 @@ impl Error {
                 "check that {bastion} can reach {host} port {port} and that its sshd allows TCP \
                  forwarding (AllowTcpForwarding)."
             ),
-            Self::Cut { .. } => "try again. If it fails at the same point, check the sshd log on \
+            Self::ConnectionLost { .. } => {
+                "try again. If it fails at the same point, check the sshd log on \
                                  the host."
-                .to_owned(),
+                    .to_owned()
+            }
             Self::Start { host, user, refusal, output } => refusal.hint(host, user, output),
             Self::NoHelper { available, .. } if available.is_empty() => {
                 "build the provider with `cargo lab install`, or set ETCD_NODE_PATH to a static \

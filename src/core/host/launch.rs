@@ -76,10 +76,10 @@ const SCRIPT: &str = concat!(
 /// hashing it at every launch would dominate the launch time (45 ms of 60).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Trust {
-    /// It is started without verification.
+    /// The cached helper is started without verification.
     Name,
-    /// It is verified, and uploaded again on a mismatch. Used after a failed launch, because a file
-    /// system repair or a manual change may have corrupted it.
+    /// The cached helper is verified, and uploaded again on a mismatch. Used after a failed launch,
+    /// because a file system repair or a manual change may have corrupted it.
     Hash,
 }
 
@@ -91,7 +91,7 @@ pub(crate) struct Launch<'a> {
     pub(crate) helpers: &'a HelperSource,
     pub(crate) cache: &'a str,
     pub(crate) trust: Trust,
-    /// For the first line, and for each chunk of the upload.
+    /// The timeout for the first line, and for each chunk of the upload.
     pub(crate) limit: Duration,
 }
 
@@ -141,15 +141,15 @@ impl Launch<'_> {
         relay: &mut Participant<'_>,
     ) -> Result<Launched, Error> {
         let nonce = nonce();
-        let cut = |_| self.cut("starting the helper");
+        let connection_lost = |_| self.connection_lost("starting the helper");
         let channel = session.handle.channel_open_session().await.map_err(|error| match error {
             russh::Error::ChannelOpenFailure(_) => {
                 self.refused(Refusal::ExecRefused, String::new())
             }
-            _ => self.cut("opening a channel"),
+            _ => self.connection_lost("opening a channel"),
         })?;
         let prompt = format!("etcd-node-{nonce}-password:");
-        channel.exec(true, self.command(&nonce, &prompt)).await.map_err(cut)?;
+        channel.exec(true, self.command(&nonce, &prompt)).await.map_err(connection_lost)?;
         let (mut read, write) = channel.split();
         let mut received = Received {
             pending: Vec::new(),
@@ -169,7 +169,7 @@ impl Launch<'_> {
             };
             match message {
                 Some(ChannelMsg::Failure) => {
-                    return Err(self.refused(Refusal::ExecRefused, received.shown(self)));
+                    return Err(self.refused(Refusal::ExecRefused, received.excerpt(self)));
                 }
                 Some(ChannelMsg::Data { data }) => {
                     received.pending.extend_from_slice(&data);
@@ -188,7 +188,10 @@ impl Launch<'_> {
                             // The launch script requests only one upload, so a further request
                             // comes from something else.
                             Line::Need { .. } if delivered == Delivered::Upload => {
-                                return Err(self.refused(Refusal::AskedAgain, received.shown(self)));
+                                return Err(self.refused(
+                                    Refusal::RepeatedUploadRequest,
+                                    received.excerpt(self),
+                                ));
                             }
                             Line::Need { machine } => {
                                 let (architecture, helper) = self.helper(machine)?;
@@ -202,7 +205,7 @@ impl Launch<'_> {
                                     delivered = Delivered::Offer;
                                     let line = Bytes::from(offer.line(helper.size_bytes()));
                                     let sent = write.data_bytes(line).await;
-                                    sent.map_err(|_| self.cut("sending the helper"))?;
+                                    sent.map_err(|_| self.connection_lost("sending the helper"))?;
                                     deadline = Instant::now() + FETCH_LIMIT + self.limit;
                                     continue;
                                 }
@@ -214,10 +217,10 @@ impl Launch<'_> {
                     }
                     // Waiting for the exit status would take 10 s more.
                     if disables_login(&received.all, self.user) {
-                        return Err(self.refused(Refusal::LoginDisabled, received.shown(self)));
+                        return Err(self.refused(Refusal::LoginDisabled, received.excerpt(self)));
                     }
                     if received.banner_bytes + received.pending.len() > MAX_BANNER_BYTES {
-                        return Err(self.refused(Refusal::Chatty, received.shown(self)));
+                        return Err(self.refused(Refusal::TooMuchOutput, received.excerpt(self)));
                     }
                 }
                 Some(ChannelMsg::ExtendedData { data, .. }) => {
@@ -232,11 +235,11 @@ impl Launch<'_> {
         }
         match end {
             Some(end) => {
-                Err(self.refused(received.recognise(end, self.user), received.shown(self)))
+                Err(self.refused(received.classify(end, self.user), received.excerpt(self)))
             }
-            None if session.handle.is_closed() => Err(self.cut("starting the helper")),
+            None if session.handle.is_closed() => Err(self.connection_lost("starting the helper")),
             None => {
-                Err(self.refused(received.recognise(End::Closed, self.user), received.shown(self)))
+                Err(self.refused(received.classify(End::Closed, self.user), received.excerpt(self)))
             }
         }
     }
@@ -281,9 +284,12 @@ impl Launch<'_> {
             1 => {
                 received.gave_password = true;
                 let line = Bytes::from(format!("{}\n", password.expose()));
-                write.data_bytes(line).await.map_err(|_| self.cut("sending the sudo password"))
+                write
+                    .data_bytes(line)
+                    .await
+                    .map_err(|_| self.connection_lost("sending the sudo password"))
             }
-            _ => Err(self.refused(Refusal::SudoPasswordWrong, received.shown(self))),
+            _ => Err(self.refused(Refusal::SudoPasswordWrong, received.excerpt(self))),
         }
     }
 
@@ -320,7 +326,7 @@ impl Launch<'_> {
             loop {
                 tokio::select! {
                     sent = &mut sending => {
-                        sent.map_err(|_| self.cut("sending the helper"))?;
+                        sent.map_err(|_| self.connection_lost("sending the helper"))?;
                         break;
                     }
                     message = timeout_at(deadline, read.wait()) => {
@@ -333,12 +339,12 @@ impl Launch<'_> {
                             Some(ChannelMsg::ExitStatus { exit_status }) => End::Exit(exit_status),
                             Some(ChannelMsg::ExitSignal { .. }) => End::Signal,
                             Some(ChannelMsg::Close) => End::Closed,
-                            None => return Err(self.cut("sending the helper")),
+                            None => return Err(self.connection_lost("sending the helper")),
                             Some(_) => continue,
                         };
                         received.drain_errors(read, deadline).await;
                         return Err(
-                            self.refused(received.recognise(end, self.user), received.shown(self))
+                            self.refused(received.classify(end, self.user), received.excerpt(self))
                         );
                     }
                 }
@@ -349,10 +355,11 @@ impl Launch<'_> {
 
     fn timeout_error(&self, received: &Received) -> Error {
         // sudo may be waiting at a custom prompt.
-        let recognised =
-            Refusal::recognise(&received.all, End::Closed, self.user, received.gave_password);
-        let refusal = if recognised == Refusal::Unknown { Refusal::Silent } else { recognised };
-        self.refused(refusal, received.shown(self))
+        let classified =
+            Refusal::classify(&received.all, End::Closed, self.user, received.gave_password);
+        let refusal =
+            if classified == Refusal::Unknown { Refusal::NotReadyInTime } else { classified };
+        self.refused(refusal, received.excerpt(self))
     }
 
     fn refused(&self, refusal: Refusal, output: String) -> Error {
@@ -367,8 +374,8 @@ impl Launch<'_> {
         Error::NoHelper { host: self.host.to_owned(), machine, available }
     }
 
-    fn cut(&self, doing: &'static str) -> Error {
-        Error::Cut { host: self.host.to_owned(), doing }
+    fn connection_lost(&self, doing: &'static str) -> Error {
+        Error::ConnectionLost { host: self.host.to_owned(), doing }
     }
 }
 
@@ -416,13 +423,13 @@ impl Received {
         }
     }
 
-    fn recognise(&self, end: End, user: &str) -> Refusal {
+    fn classify(&self, end: End, user: &str) -> Refusal {
         let pending = String::from_utf8_lossy(&self.pending);
-        Refusal::recognise(&format!("{}\n{pending}", self.all), end, user, self.gave_password)
+        Refusal::classify(&format!("{}\n{pending}", self.all), end, user, self.gave_password)
     }
 
     /// The sanitized tail of both streams.
-    fn shown(&self, launch: &Launch<'_>) -> String {
+    fn excerpt(&self, launch: &Launch<'_>) -> String {
         let secret = launch.sudo_password.map_or("", Secret::expose);
         let pending = String::from_utf8_lossy(&self.pending);
         let all = [&self.output.text(), &*pending, &self.errors.text()].join("\n");
@@ -435,9 +442,9 @@ pub(crate) fn parse(line: &str, nonce: &str) -> Option<Line> {
     let at = line.find("ETCD-NODE-")?;
     let mut words = line[at..].split(' ');
     let kind = words.next()?;
-    let shown = words.next()?;
+    let received_nonce = words.next()?;
     let value = words.next()?;
-    if shown != nonce || words.next().is_some() {
+    if received_nonce != nonce || words.next().is_some() {
         return None;
     }
     let value = text::sanitize(value);

@@ -60,7 +60,7 @@ const MESSAGE_LIMIT: usize = 16 << 20;
 const CHUNK_BYTES: usize = 256 << 10;
 
 /// How long an idle connection may take to answer a ping before it is replaced.
-const PROBE: Duration = Duration::from_secs(5);
+const PING_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The client of the helper's interface.
 pub type Client = NodeClient<InterceptedService<Channel, Operator>>;
@@ -142,7 +142,8 @@ impl Node {
         Self::open(host, wire.stream, carrier, String::new(), timing, operator).await
     }
 
-    /// The read-only login. Its client is connected to nothing.
+    /// A node for the read-only login. Reports answer its calls, so its gRPC client is not
+    /// connected.
     pub(crate) fn over_reports(
         host: &str,
         reporter: Reporter,
@@ -180,7 +181,10 @@ impl Node {
             .keep_alive_while_idle(true)
             .connect_with_connector(connector)
             .await
-            .map_err(|_| Error::Cut { host: host.to_owned(), doing: "connecting to the helper" })?;
+            .map_err(|_| Error::ConnectionLost {
+                host: host.to_owned(),
+                doing: "connecting to the helper",
+            })?;
         Ok(Self::new(host, channel, carrier, version, timing, operator))
     }
 
@@ -244,7 +248,7 @@ impl Node {
     {
         let answer = tokio::time::timeout(limit, self.call(name, call)).await;
         let seconds = limit.as_secs();
-        answer.unwrap_or_else(|_| Err(self.failed(name, NodeErrorKind::Silent { seconds })))
+        answer.unwrap_or_else(|_| Err(self.failed(name, NodeErrorKind::TimedOut { seconds })))
     }
 
     /// Observes the host. Unlike [`Node::call`], this also works with the read-only login.
@@ -259,7 +263,7 @@ impl Node {
         }
     }
 
-    /// The same for a cluster's users and roles.
+    /// Like [`Node::observe`], for a cluster's users and roles.
     pub async fn read_rbac(
         &self,
         limit: Duration,
@@ -281,7 +285,7 @@ impl Node {
         let answer = tokio::time::timeout(limit, reporter.answer(question)).await;
         let seconds = limit.as_secs();
         answer
-            .unwrap_or(Err(NodeErrorKind::Silent { seconds }))
+            .unwrap_or(Err(NodeErrorKind::TimedOut { seconds }))
             .map_err(|kind| self.failed(name, kind))
     }
 
@@ -368,7 +372,9 @@ impl Node {
         let now = now_ms();
         let idle =
             Duration::from_millis(now.saturating_sub(connection.used_ms.load(Ordering::Relaxed)));
-        if idle > connection.keepalive_interval && !connection.carrier.answers(PROBE).await {
+        if idle > connection.keepalive_interval
+            && !connection.carrier.responds_within(PING_TIMEOUT).await
+        {
             return false;
         }
         connection.used_ms.store(now, Ordering::Relaxed);

@@ -83,7 +83,7 @@ pub enum NodeErrorKind {
         ending: Option<Ending>,
     },
     /// The helper is running but did not respond. The outcome of the call is unknown.
-    Silent { seconds: u64 },
+    TimedOut { seconds: u64 },
     /// The response exceeds the size limit.
     TooLarge { limit_mib: usize },
     /// The read-only login has no response to this call. That says nothing about the host.
@@ -115,7 +115,7 @@ impl fmt::Display for NodeErrorKind {
             Self::Lost { ending: None } => {
                 f.write_str("the connection was lost before the host answered")
             }
-            Self::Silent { seconds } => write!(f, "there was no answer within {seconds} s"),
+            Self::TimedOut { seconds } => write!(f, "there was no answer within {seconds} s"),
             // `status` and `discover` print no hint, so the message names the likely cause.
             Self::TooLarge { limit_mib } => write!(
                 f,
@@ -142,13 +142,13 @@ impl NodeError {
 
     /// Whether there was no answer, so that the outcome is not known.
     pub fn is_lost(&self) -> bool {
-        matches!(self.kind, NodeErrorKind::Lost { .. } | NodeErrorKind::Silent { .. })
+        matches!(self.kind, NodeErrorKind::Lost { .. } | NodeErrorKind::TimedOut { .. })
     }
 
     /// Whether the same call can succeed soon without intervention.
     pub fn is_transient(&self) -> bool {
         match &self.kind {
-            NodeErrorKind::Lost { .. } | NodeErrorKind::Silent { .. } => true,
+            NodeErrorKind::Lost { .. } | NodeErrorKind::TimedOut { .. } => true,
             NodeErrorKind::Failed(failure) => {
                 matches!(failure.kind(), Kind::Locked | Kind::NotYet | Kind::CaUnavailable)
             }
@@ -160,9 +160,9 @@ impl NodeError {
     }
 
     /// The state of the host after this error, as a sentence.
-    pub fn holds(&self) -> &'static str {
+    pub fn current_state(&self) -> &'static str {
         match self.kind {
-            NodeErrorKind::Lost { .. } | NodeErrorKind::Silent { .. } => {
+            NodeErrorKind::Lost { .. } | NodeErrorKind::TimedOut { .. } => {
                 "The operation may or may not have completed; it is safe to retry."
             }
             NodeErrorKind::NotReported(_) => "Nothing was changed on the host.",
@@ -195,7 +195,7 @@ impl NodeError {
             NodeErrorKind::Lost { .. } => {
                 "run the command again; it continues where it stopped.".to_owned()
             }
-            NodeErrorKind::Silent { .. } => {
+            NodeErrorKind::TimedOut { .. } => {
                 format!(
                     "check the load and the journal of {}, then run the command again.",
                     self.host

@@ -20,7 +20,7 @@ use crate::text::{self, Tail};
 
 /// The number of messages buffered for the reader. A slow reader applies backpressure to the
 /// connection and so to the sender, which is harmless because there is no other traffic.
-const QUEUE: usize = 64;
+const QUEUE_LENGTH: usize = 64;
 
 /// How a remote process ended, as far as the server reported it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -80,7 +80,7 @@ impl Pipe {
         read: ChannelReadHalf,
         write: ChannelWriteHalf<Msg>,
     ) -> (Self, Watch) {
-        let (sender, rest) = mpsc::channel(QUEUE);
+        let (sender, rest) = mpsc::channel(QUEUE_LENGTH);
         let (end, ended) = watch::channel(None);
         let writer = Box::pin(write.make_writer());
         tokio::spawn(pump(read, write, sender, errors, end));

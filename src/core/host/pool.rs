@@ -24,7 +24,7 @@ use crate::{
     error::quoted_banner,
     launch::{CACHE, Launch, Trust},
     node::Operator,
-    reachability::{Patience, REMEMBERED, Reachability},
+    reachability::{FAILURE_LIFETIME, Patience, Reachability},
     rejections::Rejections,
     relay::Relay,
     report::Reporter,
@@ -32,19 +32,19 @@ use crate::{
 };
 
 /// The total number of attempts for a connection that is dropped.
-const ATTEMPTS: u32 = 3;
+const MAX_ATTEMPTS: u32 = 3;
 
 /// The minimum delay before the second attempt, doubled before the third. Jitter adds up to the
 /// same amount again, so that many connections do not retry at once.
-const PAUSE: Duration = Duration::from_millis(100);
+const FIRST_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// The connect timeout for one minute after a host has timed out. Otherwise every observation of a
 /// cluster would wait for the host that is down. It allows for one retransmission, which is sent
 /// after a second (RFC 6298, section 2).
 const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How often the short timeout applies only to the TCP connection. A slow host would otherwise
-/// never finish its key exchange again.
+/// Once in this interval, the short timeout applies only to the TCP connection and not to the key
+/// exchange. A slow host would otherwise never finish its key exchange again.
 const SLOW_RETRY_INTERVAL: Duration = Duration::from_secs(20);
 
 /// All connections of the process. Cheap to clone; clones are the same pool.
@@ -75,7 +75,7 @@ struct Connections {
     sessions: Shared,
     rejections: Rejections,
     cache: String,
-    /// Replaces SSH.
+    /// If set, it opens the streams to the helpers instead of SSH.
     dial: Option<Arc<dyn Dial>>,
     slots: Mutex<HashMap<SshTarget, Arc<AsyncMutex<State>>>>,
     reachability: Reachability,
@@ -95,7 +95,7 @@ struct State {
 impl State {
     fn timed_out_recently(&self) -> bool {
         self.failed.as_ref().is_some_and(|(when, error)| {
-            matches!(error, Error::Timeout { .. }) && when.elapsed() < REMEMBERED
+            matches!(error, Error::Timeout { .. }) && when.elapsed() < FAILURE_LIFETIME
         })
     }
 }
@@ -230,11 +230,11 @@ impl Connect for Connections {
                 state.last_full_attempt.is_none_or(|when| when.elapsed() >= SLOW_RETRY_INTERVAL);
             let (limited, is_full) = match (has_failed, is_due, brief) {
                 (false, _, None) => (target.clone(), true),
-                (false, _, Some(limit)) => (target.accepting_within(limit), true),
+                (false, _, Some(limit)) => (target.with_accept_timeout(limit), true),
                 (true, true, _) | (true, _, Some(_)) => {
-                    (target.accepting_within(SHORT_TIMEOUT), true)
+                    (target.with_accept_timeout(SHORT_TIMEOUT), true)
                 }
-                (true, false, None) => (target.answering_within(SHORT_TIMEOUT), false),
+                (true, false, None) => (target.with_connect_timeout(SHORT_TIMEOUT), false),
             };
             self.reachability.begin(target);
             let connected = self.connect(&limited).await;
@@ -252,7 +252,8 @@ impl Connect for Connections {
                     state.node = Some(node.clone());
                     Ok(node)
                 }
-                // It must not shorten or answer a later attempt with the connect timeout.
+                // The failure of a brief attempt is not stored. It must neither shorten a later
+                // attempt with the full connect timeout, nor be returned in its place.
                 Err(error) if brief.is_some() && error.is_unanswered() => Err(error),
                 Err(error) => {
                     state.failed = Some((Instant::now(), error.clone()));
@@ -330,9 +331,10 @@ impl Connections {
                 // A host that was unresponsive for the whole timeout will not respond in the next
                 // second.
                 Err(error @ Error::Timeout { .. }) => return Err(error),
-                // Nor will one that the network has reported as unreachable after several seconds.
+                // A host that the network reports as unreachable after several seconds is not
+                // retried either.
                 Err(error)
-                    if attempt < ATTEMPTS
+                    if attempt < MAX_ATTEMPTS
                         && error.is_transient()
                         && !error.may_be_rate_limit()
                         && started.elapsed() < SHORT_TIMEOUT =>
@@ -376,7 +378,7 @@ impl Connections {
         };
         let mut participant = self.relay.participant(target);
         let launched = match launch.start(&session, &mut participant).await {
-            Err(Error::Start { refusal, .. }) if refusal.may_be_damage() => {
+            Err(Error::Start { refusal, .. }) if refusal.may_be_corrupt_cache() => {
                 debug!(host = target.host, %refusal, "verifying the cached helper");
                 launch.trust = Trust::Hash;
                 launch.start(&session, &mut participant).await?
@@ -399,7 +401,7 @@ impl Connections {
 fn pause(attempt: u32) -> Duration {
     let mut byte = [0];
     rand::fill(&mut byte).expect("the system provides random numbers");
-    let least = PAUSE * 2_u32.pow(attempt - 1);
+    let least = FIRST_RETRY_DELAY * 2_u32.pow(attempt - 1);
     least + least * u32::from(byte[0]) / 255
 }
 

@@ -28,7 +28,7 @@ impl SshTarget {
     /// The same host with a connect timeout of at most `limit`. A proxy command keeps its timeout,
     /// because the tunnels of cloud providers take seconds to open.
     #[must_use]
-    pub fn answering_within(&self, limit: Duration) -> Self {
+    pub fn with_connect_timeout(&self, limit: Duration) -> Self {
         let mut profile = (*self.profile).clone();
         if profile.proxy_command.is_none() {
             profile.timing.connect = profile.timing.connect.min(limit);
@@ -39,7 +39,7 @@ impl SshTarget {
     /// The same host, which must accept the TCP connection within `limit`. A slow host does that at
     /// once, and keeps the whole connect timeout for the key exchange.
     #[must_use]
-    pub fn accepting_within(&self, limit: Duration) -> Self {
+    pub fn with_accept_timeout(&self, limit: Duration) -> Self {
         let mut profile = (*self.profile).clone();
         profile.timing.accept = Some(limit);
         Self { profile: Arc::new(profile), ..self.clone() }
@@ -163,8 +163,8 @@ pub struct Timing {
     pub connect: Duration,
     /// A shorter deadline for the TCP connection alone.
     pub accept: Option<Duration>,
-    /// That deadline for callers with little [`Patience`](crate::Patience). It allows for two lost
-    /// packets. `None` if the user has chosen the connect timeout.
+    /// The value of `accept` for callers with a brief [`Patience`](crate::Patience). It allows for
+    /// two lost packets. `None` if the user has chosen the connect timeout.
     pub brief: Option<Duration>,
     /// For the login: an agent may wait for a confirmation.
     pub login: Duration,

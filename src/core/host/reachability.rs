@@ -7,11 +7,11 @@ use tokio::time::Instant;
 
 use crate::{Bastion, Error, SshTarget};
 
-/// How long a failure stands for its route.
-pub(crate) const REMEMBERED: Duration = Duration::from_mins(1);
+/// How long a failure of a route is remembered.
+pub(crate) const FAILURE_LIFETIME: Duration = Duration::from_mins(1);
 
-/// A caller that may give up a host relies on no attempt that is older.
-const RECENT: Duration = Duration::from_secs(5);
+/// The maximum age of the last failed attempt that [`Patience::FullOnce`] reuses.
+const RECENT_FAILURE_AGE: Duration = Duration::from_secs(5);
 
 /// How long a caller waits for a host that does not accept the TCP connection. A slow host does
 /// accept it, and always gets the whole connect timeout for the rest.
@@ -21,11 +21,12 @@ pub enum Patience {
     /// caller, it gets the last refusal while its route backs off.
     #[default]
     Full,
-    /// The same, unless such an attempt on this route has failed, and the last one seconds ago.
+    /// Like `Full`, but reuses the last failure if an attempt with the connect timeout has failed
+    /// on this route in the last minute, and the latest attempt failed only seconds ago.
     FullOnce,
     /// A new attempt with [`Timing::brief`](crate::Timing::brief).
     Brief,
-    /// The same, unless any attempt on this route has just failed.
+    /// Like `Brief`, but reuses the failure of any attempt on this route in the last minute.
     BriefOnce,
 }
 
@@ -35,7 +36,7 @@ impl Patience {
     }
 }
 
-/// What decides whether a TCP connection succeeds.
+/// The settings that decide whether a TCP connection succeeds.
 #[derive(PartialEq, Eq, Hash)]
 pub(crate) struct Route {
     host: String,
@@ -94,7 +95,7 @@ impl Reachability {
     fn with<T>(&self, target: &SshTarget, access: impl FnOnce(&mut Record) -> T) -> T {
         let mut routes = lock_ignoring_poison(&self.0);
         let record = routes.entry(Route::of(target)).or_default();
-        record.pending.take_if(|since| since.elapsed() >= REMEMBERED);
+        record.pending.take_if(|since| since.elapsed() >= FAILURE_LIFETIME);
         access(record)
     }
 
@@ -109,7 +110,8 @@ impl Reachability {
         self.has_failed(target) || since.is_some_and(|since| since.elapsed() >= limit)
     }
 
-    /// The failure that answers a call from `requested_at` without an attempt.
+    /// The earlier failure to return, in place of a new attempt, for a call that was made at
+    /// `requested_at`.
     pub(crate) fn failure(
         &self,
         target: &SshTarget,
@@ -120,10 +122,10 @@ impl Reachability {
             let backoff = record.backoff.as_ref()?;
             (Instant::now() < backoff.until).then(|| backoff.error.clone())
         });
-        refusal.or_else(|| self.silence(target, patience, requested_at))
+        refusal.or_else(|| self.reusable_failure(target, patience, requested_at))
     }
 
-    fn silence(
+    fn reusable_failure(
         &self,
         target: &SshTarget,
         patience: Patience,
@@ -134,8 +136,10 @@ impl Reachability {
         let is_reused = match patience {
             Patience::Full => false,
             Patience::Brief => at > requested_at,
-            Patience::FullOnce => at.elapsed() < REMEMBERED && failure.at.elapsed() < RECENT,
-            Patience::BriefOnce => at.elapsed() < REMEMBERED,
+            Patience::FullOnce => {
+                at.elapsed() < FAILURE_LIFETIME && failure.at.elapsed() < RECENT_FAILURE_AGE
+            }
+            Patience::BriefOnce => at.elapsed() < FAILURE_LIFETIME,
         };
         is_reused.then_some(failure.error)
     }
@@ -147,8 +151,9 @@ impl Reachability {
         let error = error.filter(|error| error.is_unanswered()).cloned();
         self.with(target, |record| {
             let Record { failure: before, backoff, .. } = std::mem::take(record);
-            let since =
-                backoff.filter(|last| at < last.until + REMEMBERED).map_or(at, |last| last.since);
+            let since = backoff
+                .filter(|last| at < last.until + FAILURE_LIFETIME)
+                .map_or(at, |last| last.since);
             record.backoff =
                 refusal.map(|error| Backoff { error, since, until: at + pause(at - since) });
             let full_at = if is_full { Some(at) } else { before.and_then(|before| before.full_at) };
@@ -157,7 +162,7 @@ impl Reachability {
     }
 
     pub(crate) fn has_failed(&self, target: &SshTarget) -> bool {
-        self.silence(target, Patience::BriefOnce, Instant::now()).is_some()
+        self.reusable_failure(target, Patience::BriefOnce, Instant::now()).is_some()
     }
 }
 
@@ -192,7 +197,7 @@ mod tests {
         assert_eq!(spared(), [false, false, false, true]);
         record.record(&target("root"), Some(&timeout(CONNECTING)), true);
         assert_eq!(spared(), [false, true, false, true]);
-        tokio::time::advance(RECENT).await;
+        tokio::time::advance(RECENT_FAILURE_AGE).await;
         assert_eq!(spared(), [false, false, false, true], "the host may have returned");
         record.record(&target("root"), Some(&timeout("exchanging keys")), true);
         assert_eq!(spared(), [false; 4], "a slow host is alive");
@@ -211,7 +216,7 @@ mod tests {
             if is_answered {
                 record.record(&target, None, true);
             } else {
-                tokio::time::advance(REMEMBERED).await;
+                tokio::time::advance(FAILURE_LIFETIME).await;
             }
             assert!(!record.is_overdue(&target, limit));
         }

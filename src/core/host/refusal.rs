@@ -42,20 +42,20 @@ pub enum Refusal {
     /// `pam_nologin` blocks logins while the host boots or shuts down.
     Booting,
     /// The login shell does not understand the command line.
-    StrangeShell,
+    UnsupportedShell,
     /// The server refuses to run commands.
     ExecRefused,
     /// The helper was killed before it was ready.
     Killed,
     /// The helper was not ready in time.
-    Silent,
+    NotReadyInTime,
     /// The host requested the helper twice in one launch.
-    AskedAgain,
+    RepeatedUploadRequest,
     /// More than 64 KiB were printed before the helper was ready.
-    Chatty,
+    TooMuchOutput,
     /// The key can only run `etcd-node report`.
     ReadOnlyLogin,
-    /// It exited with unrecognized output.
+    /// The launch ended with unrecognized output.
     Unknown,
 }
 
@@ -99,7 +99,7 @@ fn is_denied_by_allowlist(text: &str) -> bool {
 
 impl Refusal {
     /// `text` is all that was printed on both streams, `gave_password` whether sudo got one.
-    pub(crate) fn recognise(text: &str, end: End, user: &str, gave_password: bool) -> Self {
+    pub(crate) fn classify(text: &str, end: End, user: &str, gave_password: bool) -> Self {
         if disables_login(text, user) {
             return Self::LoginDisabled;
         }
@@ -225,7 +225,7 @@ impl Refusal {
                     "missing end",
                 ]) =>
             {
-                Self::StrangeShell
+                Self::UnsupportedShell
             }
             End::Exit(_) | End::Closed => Self::Unknown,
         }
@@ -237,26 +237,26 @@ impl Refusal {
     }
 
     /// Whether a corrupt helper in the cache could cause this.
-    pub(crate) fn may_be_damage(self) -> bool {
+    pub(crate) fn may_be_corrupt_cache(self) -> bool {
         matches!(
             self,
             Self::Noexec
                 | Self::WrongArchitecture
                 | Self::NoShell
-                | Self::StrangeShell
+                | Self::UnsupportedShell
                 | Self::Killed
                 | Self::Unknown
         )
     }
 
-    pub(crate) fn holds(self, host: &str) -> String {
+    pub(crate) fn current_state(self, host: &str) -> String {
         match self {
             Self::Noexec
             | Self::NotAllowlisted
             | Self::WrongArchitecture
             | Self::Killed
-            | Self::Silent
-            | Self::AskedAgain => {
+            | Self::NotReadyInTime
+            | Self::RepeatedUploadRequest => {
                 format!("Nothing outside /opt/etcd-node/cache was changed on {host}.")
             }
             Self::DiskFull | Self::Corrupt => {
@@ -332,7 +332,7 @@ impl Refusal {
                 "give {user} a login shell on {host}, and check that the key has no forced \
                  command (command= in authorized_keys, ForceCommand in sshd_config)."
             ),
-            Self::StrangeShell => {
+            Self::UnsupportedShell => {
                 format!("give {user} a POSIX shell, csh or fish as login shell on {host}.")
             }
             Self::ExecRefused => format!(
@@ -340,14 +340,14 @@ impl Refusal {
                  no-session options)."
             ),
             Self::Killed => format!("check the journal of {host}; it may be out of memory."),
-            Self::Silent => format!(
+            Self::NotReadyInTime => format!(
                 "check the load of {host}, and whether a login script of {user} waits for input."
             ),
-            Self::AskedAgain => format!(
+            Self::RepeatedUploadRequest => format!(
                 "check what {host} runs when {user} logs in. The launch script requests the \
                  helper only once, so another program is answering."
             ),
-            Self::Chatty => format!(
+            Self::TooMuchOutput => format!(
                 "the login scripts of {user} on {host} print too much in a non-interactive \
                  session; make them silent without a terminal."
             ),
@@ -377,13 +377,13 @@ impl fmt::Display for Refusal {
             Self::NoShell => "the login has no shell that runs commands",
             Self::LoginDisabled => "the host does not allow logins as this user",
             Self::Booting => "the host is booting or shutting down",
-            Self::StrangeShell => "the login shell does not understand the command",
+            Self::UnsupportedShell => "the login shell does not understand the command",
             Self::ExecRefused => "the SSH server refuses to run commands",
             Self::ReadOnlyLogin => "this key is for the read-only login",
             Self::Killed => "it was killed",
-            Self::Silent => "it did not become ready in time",
-            Self::AskedAgain => "the host requested it again after the upload",
-            Self::Chatty => "the login printed more than 64 KiB before it",
+            Self::NotReadyInTime => "it did not become ready in time",
+            Self::RepeatedUploadRequest => "the host requested it again after the upload",
+            Self::TooMuchOutput => "the login printed more than 64 KiB before it",
             Self::Unknown => "the cause is unknown",
         })
     }
@@ -395,7 +395,7 @@ mod tests {
 
     #[test]
     fn distinguishes_an_allowlist_from_a_noexec_mount() {
-        let refusal = |text: &str| Refusal::recognise(text, End::Exit(126), "root", false);
+        let refusal = |text: &str| Refusal::classify(text, End::Exit(126), "root", false);
         let helper = "/opt/etcd-node/cache/ab/etcd-node";
         for denied in [
             format!("etcd-node: 1: exec: {helper}: Operation not permitted"),

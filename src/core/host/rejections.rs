@@ -2,7 +2,8 @@
 //!
 //! Each resource connects on its own, so one plan would send a mistyped password five times.
 //! `pam_faillock` locks the account after three, and OpenSSH 10 penalises a source for rejected
-//! keys too. So a rejection answers later attempts: for a minute, or for good if it was a password.
+//! keys too. So later attempts return the stored rejection: for a minute, or indefinitely if a
+//! password was rejected.
 
 use std::{
     collections::HashMap,
@@ -14,10 +15,11 @@ use tokio::{sync::Mutex as AsyncMutex, time::Instant};
 
 use crate::{
     Error, Identity, Refusal, Secret, SshTarget,
-    reachability::{REMEMBERED, Route},
+    reachability::{FAILURE_LIFETIME, Route},
 };
 
-/// Targets that differ only in their pins or timeouts share it.
+/// The key under which a rejection is stored. Targets that differ only in their pins or timeouts
+/// have the same key.
 type Credentials = (Route, String, Vec<Identity>, Option<Secret>);
 type Rejection = Arc<AsyncMutex<Option<(Instant, Error)>>>;
 
@@ -33,7 +35,8 @@ impl Rejections {
         Arc::clone(lock_ignoring_poison(&self.0).entry(key).or_default())
     }
 
-    /// Makes an attempt unless it is known to be rejected. Attempts with a password take turns.
+    /// Makes an attempt unless it is known to be rejected. Attempts with a password run one at a
+    /// time.
     pub(crate) async fn guard<T>(
         &self,
         target: &SshTarget,
@@ -42,7 +45,7 @@ impl Rejections {
         let rejection = self.of(target);
         let turn = rejection.lock().await;
         if let Some((at, error)) = &*turn
-            && (error.is_wrong_password() || at.elapsed() < REMEMBERED)
+            && (error.is_wrong_password() || at.elapsed() < FAILURE_LIFETIME)
         {
             return Err(error.clone());
         }

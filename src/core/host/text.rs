@@ -34,7 +34,7 @@ impl Tail {
 }
 
 /// The maximum length of a string in a response, in bytes. A path has up to 4096 (`PATH_MAX`).
-const LONGEST: usize = 4096;
+const MAX_STRING_BYTES: usize = 4096;
 
 /// Joins the lines of `text` with " / ", and removes control characters and `secrets`. Also redacts
 /// the value after a word such as "password" and a colon or an equals sign.
@@ -56,11 +56,11 @@ pub(crate) fn excerpt(text: &str) -> String {
 
 /// `text` as one line of bounded length without control characters. Returns `None` if it needs no
 /// change, which is the usual case.
-pub(crate) fn plain(text: &str) -> Option<String> {
-    if text.len() <= LONGEST && !text.contains(is_control) {
+pub(crate) fn sanitize_if_needed(text: &str) -> Option<String> {
+    if text.len() <= MAX_STRING_BYTES && !text.contains(is_control) {
         return None;
     }
-    let end = text.floor_char_boundary(LONGEST);
+    let end = text.floor_char_boundary(MAX_STRING_BYTES);
     let mut plain = in_one_line(&text[..end], |line| line.trim().to_owned());
     if end < text.len() {
         plain.push('…');
@@ -70,7 +70,7 @@ pub(crate) fn plain(text: &str) -> Option<String> {
 
 /// Sanitizes an excerpt of content from a host, such as a value in a file.
 pub fn sanitize(text: &str) -> String {
-    plain(text).unwrap_or_else(|| text.to_owned())
+    sanitize_if_needed(text).unwrap_or_else(|| text.to_owned())
 }
 
 /// Replaces a line break in text from a host, so that no host can print a line that passes for a
@@ -147,11 +147,11 @@ mod tests {
 
     #[test]
     fn response_text_is_one_line_of_bounded_length() {
-        assert_eq!(plain("/opt/bin/etcd --name=ü --token=x"), None);
-        let forged = plain("a\u{9b}31m\r\nError: b\u{2066}");
+        assert_eq!(sanitize_if_needed("/opt/bin/etcd --name=ü --token=x"), None);
+        let forged = sanitize_if_needed("a\u{9b}31m\r\nError: b\u{2066}");
         assert_eq!(forged.as_deref(), Some("a 31m / Error: b"));
-        let long = plain(&"ä".repeat(LONGEST)).expect("it is cut");
-        assert!(long.len() <= LONGEST + 3 && long.ends_with("ä…"), "{long}");
+        let long = sanitize_if_needed(&"ä".repeat(MAX_STRING_BYTES)).expect("it is cut");
+        assert!(long.len() <= MAX_STRING_BYTES + 3 && long.ends_with("ä…"), "{long}");
     }
 
     #[test]

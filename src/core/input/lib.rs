@@ -74,7 +74,7 @@ fn check_regular(metadata: &fs::Metadata, max_bytes: u64) -> io::Result<u64> {
     }
     let size = metadata.len();
     if size > max_bytes {
-        let limit = shown(max_bytes);
+        let limit = format_size(max_bytes);
         let message = format!("its size of {size} bytes exceeds the limit of {limit}");
         return Err(io::Error::new(ErrorKind::FileTooLarge, message));
     }
@@ -84,7 +84,7 @@ fn check_regular(metadata: &fs::Metadata, max_bytes: u64) -> io::Result<u64> {
 fn read_into(stream: impl Read, mut bytes: Vec<u8>, max_bytes: u64) -> io::Result<Vec<u8>> {
     stream.take(max_bytes + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > max_bytes {
-        let message = format!("its size exceeds the limit of {}", shown(max_bytes));
+        let message = format!("its size exceeds the limit of {}", format_size(max_bytes));
         return Err(io::Error::new(ErrorKind::FileTooLarge, message));
     }
     Ok(bytes)
@@ -117,7 +117,7 @@ fn read_special(
     content.recv_timeout(read_timeout).map_err(|_| timed_out("did not end", read_timeout))?
 }
 
-fn shown(bytes: u64) -> String {
+fn format_size(bytes: u64) -> String {
     match bytes.trailing_zeros() {
         30.. => format!("{} GiB", bytes >> 30),
         20.. => format!("{} MiB", bytes >> 20),

@@ -73,7 +73,8 @@ impl<T: Clone> Attr<T> {
         self.known().cloned()
     }
 
-    /// The value or null, unless it is unknown.
+    /// Returns `Some(Some(value))` if the value is known, `Some(None)` if it is null, and `None` if
+    /// it is unknown.
     #[allow(clippy::option_option, reason = "`?` removes the outer one")]
     pub fn decided(&self) -> Option<Option<T>> {
         (!self.is_unknown()).then(|| self.cloned())

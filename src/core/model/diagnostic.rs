@@ -24,8 +24,8 @@ pub enum Severity {
     Warning,
 }
 
-/// The diagnostics of one operation, in the order in which they were found. Validation does not stop
-/// at the first.
+/// The diagnostics of one operation, in the order in which they were found. Validation does not
+/// stop at the first error.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Diagnostics(pub Vec<Diagnostic>);
 
@@ -97,7 +97,7 @@ impl Diagnostics {
         self.0.push_mut(diagnostic)
     }
 
-    /// Adds an error, and returns it for a [hint](Problem::hint).
+    /// Adds an error, and returns it for a [hint](Diagnostic::hint).
     pub fn error(
         &mut self,
         path: impl Into<Path>,
@@ -107,7 +107,7 @@ impl Diagnostics {
         self.push(Diagnostic::error(summary, cause).at(path))
     }
 
-    /// Adds a warning, and returns it for a [hint](Problem::hint).
+    /// Adds a warning, and returns it for a [hint](Diagnostic::hint).
     pub fn warning(
         &mut self,
         path: impl Into<Path>,
@@ -128,7 +128,8 @@ impl Diagnostics {
         self.warning(path, summary, cause).is_error_if_new = true;
     }
 
-    /// Like [`Self::errors`], with those of [`Self::error_if_new`] that `before` does not have.
+    /// Like [`Self::errors`], but first turns each warning of [`Self::error_if_new`] into an error
+    /// unless `before` has it too.
     #[must_use]
     pub fn errors_since(mut self, before: &Self) -> Self {
         for diagnostic in &mut self.0 {

@@ -64,7 +64,7 @@ pub trait Blocks {
     }
 }
 
-/// Decodes a part of a value. Its path is built only if the part has a problem.
+/// Decodes a part of a value. Its path is built only if the part has a diagnostic.
 pub fn decode_at<F: Field>(
     value: &Value,
     path: impl Fn() -> Path,

@@ -95,7 +95,7 @@ impl Number {
 
     /// The sort key: whether the number is non-negative, the length of its integer part, and its
     /// digits.
-    fn magnitude(&self) -> (bool, usize, &str) {
+    fn sort_key(&self) -> (bool, usize, &str) {
         let digits = self.0.strip_prefix('-').unwrap_or(&self.0);
         let whole = digits.split_once('.').map_or(digits, |(whole, _)| whole);
         (digits.len() == self.0.len(), whole.len(), digits)
@@ -126,8 +126,8 @@ impl PartialOrd for Number {
 
 impl Ord for Number {
     fn cmp(&self, other: &Self) -> Ordering {
-        let ours = self.magnitude();
-        let theirs = other.magnitude();
+        let ours = self.sort_key();
+        let theirs = other.sort_key();
         match (ours.0, theirs.0) {
             (true, false) => Ordering::Greater,
             (false, true) => Ordering::Less,

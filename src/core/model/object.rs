@@ -11,7 +11,7 @@ use crate::{
 
 /// A struct with one field per attribute. `#[derive(Model)]` generates its schema, its decoding and
 /// encoding, and an [`AttributeName`] constant per field, such as `Config::CLIENT_PORT`, at which
-/// problems point.
+/// diagnostics point.
 ///
 /// Doc comments become the descriptions in the schema and in the reference pages. A field is a
 /// required attribute unless `#[tf(...)]` says otherwise:
@@ -28,8 +28,8 @@ use crate::{
 ///
 /// The default of a model has only null attributes.
 pub trait Model: Clone + Default + PartialEq + Send + Sync + 'static {
-    /// The first attribute. A problem with a whole block points at it, because Core cannot find the
-    /// line of a block.
+    /// The first attribute. A diagnostic about a whole block points at it, because Core cannot find
+    /// the line of a block.
     const FIRST: &'static str;
 
     fn block() -> Block;

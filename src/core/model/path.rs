@@ -1,4 +1,4 @@
-//! The attribute at which a problem points.
+//! The attribute at which a diagnostic points.
 
 use std::fmt;
 

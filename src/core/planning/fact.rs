@@ -1,4 +1,4 @@
-//! What could not be observed is unknown, and never absent.
+//! Observed values. A value that could not be observed is unknown, and never counts as absent.
 
 use serde::{Deserialize, Serialize};
 

@@ -105,7 +105,8 @@ fn first_sentence(text: &str) -> &str {
 /// The nested blocks that a page has rendered so far, with their paths.
 type Rendered<'a> = Vec<(String, &'a Block)>;
 
-/// Fewer attributes are easier to read again than to look up.
+/// How many attributes a block must share with an earlier one to refer to it. Fewer attributes are
+/// easier to read again than to look up.
 const MIN_REPEATED: usize = 5;
 
 /// Takes the attributes that an earlier block describes, and returns a line that refers to it.

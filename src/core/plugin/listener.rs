@@ -122,7 +122,7 @@ impl Listener {
     }
 
     /// Accepts connections and runs their TLS handshakes concurrently. Accepted clients are counted
-    /// in `callers`.
+    /// in `clients`.
     pub(crate) fn connections(
         self,
         tls: Option<TlsAcceptor>,

@@ -37,7 +37,7 @@ pub(crate) fn install(name: &'static str, variable: impl Fn(&str) -> Option<Stri
         .iter()
         .find_map(|name| variable(name).filter(|value| !value.is_empty()))
         .map_or(LevelFilter::OFF, |text| level(&text));
-    let layer = Lines { module: name }.with_filter(
+    let layer = JsonLinesLayer { module: name }.with_filter(
         tracing_subscriber::filter::Targets::new()
             .with_default(level)
             // These crates log network payloads at verbose levels, which could expose secrets.
@@ -77,7 +77,7 @@ fn text(value: &str) -> Json {
     Json::String(printable(value))
 }
 
-struct Lines {
+struct JsonLinesLayer {
     module: &'static str,
 }
 
@@ -105,7 +105,7 @@ impl Visit for Fields {
     }
 }
 
-impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Lines {
+impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for JsonLinesLayer {
     fn on_new_span(
         &self,
         attributes: &span::Attributes<'_>,

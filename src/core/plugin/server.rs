@@ -37,7 +37,7 @@ use crate::{
 const MESSAGE_LIMIT: usize = 256 << 20;
 
 /// Core kills the plugin two seconds after Shutdown.
-const GRACE: Duration = Duration::from_millis(1500);
+const SHUTDOWN_GRACE: Duration = Duration::from_millis(1500);
 
 /// Core waits up to a minute for the handshake line, and connects as soon as it has read it.
 const CONNECT_TIMEOUT: Duration = Duration::from_mins(2);
@@ -144,7 +144,7 @@ async fn run(provider: Arc<dyn Provider>, debug: Option<&str>) -> Result<(), Err
             work.stop_if_busy();
             close.send_replace(true);
             let end = async { tokio::join!(server, work.idle()) };
-            if timeout(GRACE, end).await.is_err() {
+            if timeout(SHUTDOWN_GRACE, end).await.is_err() {
                 tracing::warn!("exiting with an unfinished RPC");
             }
         }

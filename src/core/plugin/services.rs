@@ -17,13 +17,13 @@ use crate::{
     },
 };
 
-type Endless<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
+type ResponseStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
 /// An empty stream that ends when `other` completes or the server closes.
 fn empty_stream<T: Send + 'static>(
     mut closed: watch::Receiver<bool>,
     other: impl Future<Output = ()> + Send + 'static,
-) -> Endless<T> {
+) -> ResponseStream<T> {
     let end = async move {
         tokio::select! {
             // A dropped sender also means that the server has closed.
@@ -56,7 +56,7 @@ pub(crate) struct Stdio {
 
 #[tonic::async_trait]
 impl GrpcStdio for Stdio {
-    type StreamStdioStream = Endless<StdioData>;
+    type StreamStdioStream = ResponseStream<StdioData>;
 
     async fn stream_stdio(
         &self,
@@ -75,7 +75,7 @@ pub(crate) struct Broker {
 
 #[tonic::async_trait]
 impl GrpcBroker for Broker {
-    type StartStreamStream = Endless<ConnInfo>;
+    type StartStreamStream = ResponseStream<ConnInfo>;
 
     async fn start_stream(
         &self,
@@ -105,7 +105,7 @@ impl Health for Healthy {
         }
     }
 
-    type WatchStream = Endless<HealthCheckResponse>;
+    type WatchStream = ResponseStream<HealthCheckResponse>;
 
     async fn watch(
         &self,

@@ -1,4 +1,4 @@
-//! Schemas and problems as messages of the protocol.
+//! Converts schemas and diagnostics to messages of the protocol.
 
 use model::{
     Attribute, Block, Diagnostic, Diagnostics, Mode, NestedBlock, Nesting, Path, Schema, Segment,

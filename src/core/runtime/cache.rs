@@ -22,7 +22,9 @@ pub fn directory() -> Option<PathBuf> {
 }
 
 fn choose(base: Option<PathBuf>, temporary: &Path) -> Option<PathBuf> {
-    base.map(|base| base.join(NAME)).filter(|path| is_writable(path)).or_else(|| private(temporary))
+    base.map(|base| base.join(NAME))
+        .filter(|path| is_writable(path))
+        .or_else(|| private_directory(temporary))
 }
 
 /// Whether a directory is writable, or can be created.
@@ -31,8 +33,9 @@ fn is_writable(path: &Path) -> bool {
     existing.is_dir() && access(existing, Access::WRITE_OK | Access::EXEC_OK).is_ok()
 }
 
-/// Its name is predictable, so that runs share it. Another user may therefore have created it.
-fn private(temporary: &Path) -> Option<PathBuf> {
+/// This user's own cache directory below `temporary`. Its name is predictable, so that runs share
+/// it. Another user may therefore have created it.
+fn private_directory(temporary: &Path) -> Option<PathBuf> {
     let user = geteuid().as_raw();
     let path = temporary.join(format!("{NAME}-{user}"));
     let _ = fs::DirBuilder::new().mode(0o700).create(&path);

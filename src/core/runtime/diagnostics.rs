@@ -1,4 +1,4 @@
-//! Turns failures on hosts and of the executor into problems for the user.
+//! Turns failures on hosts and of the executor into diagnostics for the user.
 
 use std::{
     error::Error as StdError,
@@ -62,11 +62,11 @@ impl HostError {
         Diagnostic::refusal(cause, hint).into()
     }
 
-    /// The state that things are in, as a sentence; may be empty.
+    /// The state of the hosts after this error, as a sentence; may be empty.
     fn current_state(&self) -> String {
         match self {
-            Self::Connect { source, .. } => source.holds(),
-            Self::Call { source, .. } => source.holds().to_owned(),
+            Self::Connect { source, .. } => source.current_state(),
+            Self::Call { source, .. } => source.current_state().to_owned(),
             Self::Ca { source, .. } => source.current_state(),
             Self::Download { .. } => "Nothing was installed on the hosts.".to_owned(),
             Self::NotYet(_) | Self::Refused(_) => String::new(),

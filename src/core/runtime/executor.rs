@@ -20,7 +20,7 @@ use tokio::{
 };
 use tracing::{Level, debug, enabled, info, warn};
 
-use crate::progress::beside;
+use crate::progress::run_with_reporter;
 
 /// The interface between a resource and the executor.
 pub trait Work: Send + Sync {
@@ -308,7 +308,7 @@ async fn wave<W: Work>(
     Ok(changed.filter(|(_, ensure)| *ensure != Ensure::NotNeeded).map(|(step, _)| step).collect())
 }
 
-/// Runs steps until one fails, and adds the others to `ended`.
+/// Runs steps in order until one fails, and adds each successful one to `ended`.
 async fn in_order<W: Work>(
     work: &W,
     steps: &[&W::Step],
@@ -319,16 +319,17 @@ async fn in_order<W: Work>(
 ) -> Result<(), Error<W::Step, W::Error>> {
     for step in steps.iter().copied() {
         let began = Instant::now();
-        let obstacle = Mutex::default();
-        let running = run_step(work, step, deadline, limits, &obstacle);
-        let ensure = beside(running, remind(step, &obstacle)).await?;
+        let last_error = Mutex::default();
+        let running = run_step(work, step, deadline, limits, &last_error);
+        let ensure = run_with_reporter(running, log_reminders(step, &last_error)).await?;
         let elapsed_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
         if ensure == Ensure::NotNeeded {
             debug!(step = %step, step_index = round, elapsed_ms, "step was not needed");
         } else {
             debug!(step = %step, step_index = round, elapsed_ms, "step done");
         }
-        // A wait changes nothing, but its reminders need an end.
+        // A wait changes nothing, but if the log has reported it as running, the log must also
+        // report its end.
         if ensure != Ensure::NotNeeded || began.elapsed() >= FIRST_REMINDER_DELAY {
             info!("{step:#}: done in {:.1} s", began.elapsed().as_secs_f32());
         }
@@ -339,7 +340,10 @@ async fn in_order<W: Work>(
 }
 
 /// Logs that a step is still running, with the error of its last attempt.
-async fn remind(step: &(impl Display + Sync), obstacle: &Mutex<Option<String>>) -> Infallible {
+async fn log_reminders(
+    step: &(impl Display + Sync),
+    last_error: &Mutex<Option<String>>,
+) -> Infallible {
     if !enabled!(Level::INFO) {
         return std::future::pending().await;
     }
@@ -347,7 +351,7 @@ async fn remind(step: &(impl Display + Sync), obstacle: &Mutex<Option<String>>) 
     let mut elapsed = FIRST_REMINDER_DELAY;
     loop {
         sleep_until(began + elapsed).await;
-        let reason = lock_ignoring_poison(obstacle)
+        let reason = lock_ignoring_poison(last_error)
             .as_ref()
             .map(|error| format!(" (last attempt: {error})"));
         info!("{step:#}: running for {} s{}", elapsed.as_secs(), reason.unwrap_or_default());
@@ -360,7 +364,7 @@ async fn run_step<W: Work>(
     step: &W::Step,
     deadline: Instant,
     limits: &Limits,
-    obstacle: &Mutex<Option<String>>,
+    last_error: &Mutex<Option<String>>,
 ) -> Result<Ensure, Error<W::Step, W::Error>> {
     let mut pause = FIRST_RETRY_DELAY;
     let mut attempt = 1_u32;
@@ -400,7 +404,7 @@ async fn run_step<W: Work>(
             return Err(failed(error));
         }
         debug!(step = %step, attempt, error = %error, "retrying the step");
-        *lock_ignoring_poison(obstacle) =
+        *lock_ignoring_poison(last_error) =
             formats::error::chain(&error).lines().next().map(str::to_owned);
         last = Some(error);
         attempt += 1;

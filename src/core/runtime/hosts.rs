@@ -53,7 +53,7 @@ pub struct Hosts<Context> {
     /// The nodes that do not get [`Patience::Full`].
     patience: BTreeMap<NodeKey, Patience>,
     /// Nodes with `machine`, whose hosts may have been created seconds ago.
-    managed: BTreeSet<NodeKey>,
+    with_machine: BTreeSet<NodeKey>,
     /// When each host's transient errors began.
     failing: Mutex<BTreeMap<NodeKey, Instant>>,
     unreported: Mutex<BTreeMap<NodeKey, String>>,
@@ -84,13 +84,13 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
     ) -> Result<Self, Diagnostics> {
         let mut diagnostics = Diagnostics::new();
         let mut targets = BTreeMap::new();
-        let mut managed = BTreeSet::new();
+        let mut with_machine = BTreeSet::new();
         for (key, config) in nodes {
             let Ok(parsed) = NodeKey::parse(key) else {
                 continue;
             };
             if config.machine.is_some() {
-                managed.insert(parsed.clone());
+                with_machine.insert(parsed.clone());
             }
             match route(config) {
                 Ok(target) => {
@@ -114,7 +114,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
             context: Arc::clone(context),
             targets,
             patience: BTreeMap::new(),
-            managed,
+            with_machine,
             failing: Mutex::default(),
             unreported: Mutex::default(),
         })
@@ -134,7 +134,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
             || matches!(
                 error,
                 HostError::Connect { key, source }
-                    if self.managed.contains(key) && source.may_be_booting()
+                    if self.with_machine.contains(key) && source.may_be_booting()
             )
     }
 
@@ -242,7 +242,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
         answer
     }
 
-    /// The hosts that answer, but have not given the read-only login every observation so far, each
+    /// The reachable hosts on which an observation through the read-only login has failed, each
     /// with the cause.
     pub fn unreported(&self) -> BTreeMap<NodeKey, String> {
         lock_ignoring_poison(&self.unreported).clone()

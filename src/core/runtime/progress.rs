@@ -151,7 +151,7 @@ impl Progress {
             }
         };
         if self.bar.is_some() || enabled!(Level::INFO) {
-            beside(call, Box::pin(poll)).await
+            run_with_reporter(call, Box::pin(poll)).await
         } else {
             call.await
         }
@@ -159,7 +159,7 @@ impl Progress {
 }
 
 /// Runs `report` for as long as `work` takes.
-pub(crate) async fn beside<T>(
+pub(crate) async fn run_with_reporter<T>(
     work: impl Future<Output = T>,
     report: impl Future<Output = Infallible>,
 ) -> T {

@@ -10,8 +10,8 @@ use tokio::sync::watch;
 
 use crate::{executor::Limits, ssh::Logins};
 
-/// Each Configure call creates a new one, so in a process that serves several runs (`-debug`),
-/// stopping one run does not affect the next.
+/// The state of one run. Each Configure call creates a new session, so in a process that serves
+/// several runs (`-debug`), stopping one run does not affect the next.
 pub struct Session {
     pub pool: Pool,
     pub logins: Logins,
@@ -68,7 +68,7 @@ impl Session {
     }
 }
 
-/// "root@ci": this process's user.
+/// This process's user and machine, such as "root@ci".
 fn user() -> String {
     let user = ["LOGNAME", "USER"]
         .iter()
@@ -78,12 +78,13 @@ fn user() -> String {
     format!("{user}@{}", system.nodename().to_string_lossy())
 }
 
-/// "apply by root@ci pid 4711", for runs that wait for a lock.
+/// Identifies this run to others that wait for its lock, such as "apply by root@ci pid 4711".
 fn operator(user: &str) -> String {
     format!("apply by {user} pid {}", std::process::id())
 }
 
-/// "root@ci in /live/clusters/k8s", for runs that meet a creation that was not finished.
+/// Identifies this run to later ones that find its unfinished creation, such as "root@ci in
+/// /live/clusters/k8s".
 fn origin(user: &str) -> String {
     match env::current_dir() {
         Ok(directory) => format!("{user} in {}", directory.display()),

@@ -12,7 +12,7 @@ use crate::{
     directory::{Directory, File},
     error::{Error, ErrorKind},
     kms::Kms,
-    sealed::{Sealer, new_identity},
+    sealed::{StreamEncryptor, new_identity},
 };
 
 /// The destinations of a backup. At least one must be set.
@@ -88,7 +88,7 @@ pub async fn back_up(
     let (recipients, sealed) =
         recipients(encryption, credentials, &draft, &name.snapshot()).await?;
     let (parts, received) = mpsc::channel(1);
-    let encryptor = Sealer::new(&recipients, part_size(draft.size), parts)?;
+    let encryptor = StreamEncryptor::new(&recipients, part_size(draft.size), parts)?;
     let upload = |bucket: &Bucket| bucket.upload(format!("{}{}", places.folder, name.snapshot()));
     let mut copies = Copies {
         upload: places.bucket.map(upload),
@@ -174,7 +174,7 @@ pub(crate) async fn recipients(
     let context = context.map(|(name, value)| (name.to_owned(), value)).into();
     let (identity, recipient) = new_identity();
     let kms = Kms::open(settings, credentials).await?;
-    let guarded = kms.guard(&settings.key_id, &identity, &context).await?;
+    let guarded = kms.encrypt_secret(&settings.key_id, &identity, &context).await?;
     let sealed = Sealed::Kms { key_id: guarded.key_id, identity: guarded.secret, context };
     Ok((vec![recipient], sealed))
 }
@@ -184,7 +184,7 @@ pub(crate) async fn recipients(
 fn seal(
     mut snapshot: mpsc::Receiver<Vec<u8>>,
     compression: Compression,
-    sealer: Sealer,
+    sealer: StreamEncryptor,
 ) -> Result<(Content, Option<u64>), Error> {
     let failed =
         |error: std::io::Error| Error::new(ErrorKind::Other, "encrypting", error.to_string());

@@ -19,12 +19,12 @@ use crate::{
 const POLICY: &str = "default";
 
 /// How long a change may take to become visible. KMS and IAM are eventually consistent.
-const PROPAGATION: Duration = Duration::from_mins(2);
+const PROPAGATION_TIMEOUT: Duration = Duration::from_mins(2);
 const FIRST_DELAY: Duration = Duration::from_millis(100);
 const MAX_DELAY: Duration = Duration::from_secs(5);
 
 /// The errors for a key, a key state or a principal that is not visible yet.
-const NOT_YET: [&str; 4] = [
+const NOT_VISIBLE_CODES: [&str; 4] = [
     "NotFoundException",
     "MalformedPolicyDocumentException",
     "DisabledException",
@@ -53,19 +53,19 @@ fn tags(key: &BackupKey) -> Vec<Tag> {
 }
 
 /// Repeats a call that depends on a recent change until that change is visible.
-async fn eventually<T, E, F>(doing: &str, call: impl Fn() -> F) -> Result<(), Error>
+async fn retry_until_visible<T, E, F>(doing: &str, call: impl Fn() -> F) -> Result<(), Error>
 where
     F: Future<Output = Result<T, SdkError<E, Response>>>,
     E: std::error::Error + ProvideErrorMetadata + 'static,
 {
-    let deadline = Instant::now() + PROPAGATION;
+    let deadline = Instant::now() + PROPAGATION_TIMEOUT;
     let mut delay = FIRST_DELAY;
     loop {
         let error = match Box::pin(call()).await {
             Ok(_) => return Ok(()),
             Err(error) => Error::of(doing, &error),
         };
-        if !error.has_code(&NOT_YET) || Instant::now() > deadline {
+        if !error.has_code(&NOT_VISIBLE_CODES) || Instant::now() > deadline {
             return Err(error);
         }
         sleep(delay).await;
@@ -196,13 +196,13 @@ impl Kms {
             kept.map_err(|error| Error::of(&doing, &error))?;
         }
         if facts.key_state != Some(KeyState::Enabled) {
-            eventually(&doing, || self.0.enable_key().key_id(id(arn)).send()).await?;
+            retry_until_visible(&doing, || self.0.enable_key().key_id(id(arn)).send()).await?;
         }
         match self.alias_target(key).await? {
             Some(target) if target == arn => {}
             Some(_) => {
                 let call = self.0.update_alias().alias_name(alias(key));
-                eventually(&doing, || call.clone().target_key_id(arn).send()).await?;
+                retry_until_visible(&doing, || call.clone().target_key_id(arn).send()).await?;
             }
             None => self.create_alias(key, arn).await?,
         }
@@ -210,11 +210,11 @@ impl Kms {
         removed.retain(|name| !key.tags.contains_key(name));
         if !removed.is_empty() {
             let call = self.0.untag_resource().set_tag_keys(Some(removed));
-            eventually(&doing, || call.clone().key_id(id(arn)).send()).await?;
+            retry_until_visible(&doing, || call.clone().key_id(id(arn)).send()).await?;
         }
         if !key.tags.is_empty() {
             let call = self.0.tag_resource().set_tags(Some(tags(key)));
-            eventually(&doing, || call.clone().key_id(id(arn)).send()).await?;
+            retry_until_visible(&doing, || call.clone().key_id(id(arn)).send()).await?;
         }
         self.configure_key(key, arn).await
     }
@@ -222,7 +222,7 @@ impl Kms {
     async fn create_alias(&self, key: &BackupKey, arn: &str) -> Result<(), Error> {
         let doing = format!("creating the alias of the KMS key {}", key.alias);
         let call = self.0.create_alias().alias_name(alias(key));
-        eventually(&doing, || call.clone().target_key_id(arn).send()).await
+        retry_until_visible(&doing, || call.clone().target_key_id(arn).send()).await
     }
 
     /// Sets the key policy and the rotation period, and waits until reads show them, because a
@@ -231,17 +231,17 @@ impl Kms {
         let doing = format!("updating the KMS key {}", key.alias);
         let call = self.0.put_key_policy().key_id(id(arn)).policy_name(POLICY);
         let call = call.policy(key.policy(arn).to_string());
-        eventually(&doing, || call.clone().send()).await?;
+        retry_until_visible(&doing, || call.clone().send()).await?;
         let days = i32::try_from(key.rotation_days).unwrap_or(i32::MAX);
         let call = self.0.enable_key_rotation().rotation_period_in_days(days);
-        eventually(&doing, || call.clone().key_id(id(arn)).send()).await?;
+        retry_until_visible(&doing, || call.clone().key_id(id(arn)).send()).await?;
         // The writes have succeeded, so the next refresh reports whatever reads still do not show.
-        let deadline = Instant::now() + PROPAGATION;
+        let deadline = Instant::now() + PROPAGATION_TIMEOUT;
         let mut confirmations = 0;
         while Instant::now() < deadline {
             confirmations = match Box::pin(self.key_drift(key, arn)).await {
                 Ok(Some(drift)) if drift.is_empty() => confirmations + 1,
-                Err(error) if !error.has_code(&NOT_YET) => break,
+                Err(error) if !error.has_code(&NOT_VISIBLE_CODES) => break,
                 _ => 0,
             };
             if confirmations == CONFIRMATIONS {
@@ -267,7 +267,7 @@ impl Kms {
         let doing = format!("deleting the KMS key {}", key.alias);
         let days = i32::try_from(key.deletion_days).unwrap_or(30);
         let call = self.0.schedule_key_deletion().pending_window_in_days(days);
-        eventually(&doing, || call.clone().key_id(id(arn)).send()).await
+        retry_until_visible(&doing, || call.clone().key_id(id(arn)).send()).await
     }
 
     /// Deletes the alias if it points to this key.

@@ -84,8 +84,8 @@ pub(crate) async fn settings(
 }
 
 impl Bucket {
-    /// Runs `write` again if its upload showed that the store needs `Content-MD5`. The parts of a
-    /// stream are gone by then.
+    /// Runs `write` again if its upload showed that the store needs `Content-MD5`. The upload
+    /// cannot retry by itself, because it has already consumed the parts of its stream.
     pub async fn with_md5_fallback<F: Future>(
         bucket: Option<&Self>,
         write: impl Fn() -> F,

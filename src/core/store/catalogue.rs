@@ -1,4 +1,4 @@
-//! Lists what a bucket has of a cluster.
+//! Lists the backups of a cluster in a bucket.
 
 use std::time::Duration;
 
@@ -55,12 +55,12 @@ impl Bucket {
 
     /// The snapshots and deltas of all clusters with this name.
     pub async fn catalogue(&self, prefix: &str, cluster: &Name) -> Result<Catalogue, Error> {
-        // In this order, the snapshot of every listed delta is complete.
+        // The deltas are listed first, so that the snapshot of every listed delta is complete.
         let deltas = unless_denied(self.list(&delta::folder(prefix, cluster)).await)?;
         Ok(Catalogue::new(self.list(&folder(prefix, cluster)).await?, deltas))
     }
 
-    /// The same with only the deltas that a search needs.
+    /// Like [`Self::catalogue`], with only the deltas that a search needs.
     pub async fn search(
         &self,
         prefix: &str,
@@ -107,7 +107,7 @@ impl Bucket {
                     {
                         return Err(error);
                     }
-                    // It is reported if that backup is chosen.
+                    // An unreadable manifest is reported only if its backup is chosen.
                     read => read.unwrap_or_default(),
                 };
                 catalogue.add_manifest(name, serde_json::from_slice(&text).ok().as_ref());
@@ -116,7 +116,8 @@ impl Bucket {
     }
 }
 
-/// A policy that was written for snapshots may cover only their folder.
+/// Returns `None` if listing the deltas is denied. A policy that was written for snapshots may
+/// cover only their folder.
 fn unless_denied<T>(deltas: Result<T, Error>) -> Result<Option<T>, Error> {
     match deltas {
         Err(error) if error.kind == ErrorKind::Denied => Ok(None),

@@ -10,7 +10,7 @@ use crate::{
     bucket::{Bucket, Created, part_size},
     compression::Compressor,
     error::{Error, ErrorKind},
-    sealed::Sealer,
+    sealed::StreamEncryptor,
 };
 
 /// A delta that is about to be written.
@@ -40,7 +40,7 @@ impl NewDelta<'_> {
         let (recipients, sealed) =
             recipients(self.encryption, self.credentials, &self.draft, &name).await?;
         let (parts, mut received) = mpsc::channel(1);
-        let encryptor = Sealer::new(&recipients, part_size(0), parts)?;
+        let encryptor = StreamEncryptor::new(&recipients, part_size(0), parts)?;
         let sealing = spawn_blocking(move || seal(content, encryptor));
         let mut upload = bucket.upload(format!("{folder}{name}"));
         let sending = async {
@@ -69,7 +69,7 @@ impl NewDelta<'_> {
     }
 }
 
-fn seal(mut content: mpsc::Receiver<Vec<u8>>, sealer: Sealer) -> io::Result<()> {
+fn seal(mut content: mpsc::Receiver<Vec<u8>>, sealer: StreamEncryptor) -> io::Result<()> {
     let mut compressor = Compressor::new(Compression::Zstd, sealer)?;
     while let Some(chunk) = content.blocking_recv() {
         compressor.write_all(&chunk)?;
@@ -82,7 +82,7 @@ async fn write_manifest(bucket: &Bucket, path: &str, mut manifest: Manifest) -> 
     let text = serde_json::to_vec_pretty(&manifest).expect("a manifest serializes to JSON");
     match bucket.create(path, text).await? {
         Created::New => Ok(()),
-        // It may hold the key of another host's delta.
+        // The existing manifest may hold the key of another host's delta.
         Created::Exists => {
             Err(Error::new(ErrorKind::Exists, bucket.doing("writing", path), "it already exists"))
         }

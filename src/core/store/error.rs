@@ -74,9 +74,9 @@ impl Error {
             _ => (0, None),
         };
         let kind = match error {
-            SdkError::DispatchFailure(_) if names_credentials(error) => ErrorKind::NoCredentials,
+            SdkError::DispatchFailure(_) if mentions_credentials(error) => ErrorKind::NoCredentials,
             SdkError::TimeoutError(_) | SdkError::DispatchFailure(_) => ErrorKind::Unreachable,
-            _ if names_credentials(error) && code.is_none() => ErrorKind::NoCredentials,
+            _ if mentions_credentials(error) && code.is_none() => ErrorKind::NoCredentials,
             _ => kind(code.unwrap_or_default(), status),
         };
         let why = match (error, code) {
@@ -179,7 +179,7 @@ impl HttpStatus for aws_smithy_runtime_api::http::Response {
     }
 }
 
-fn names_credentials(error: &dyn StdError) -> bool {
+fn mentions_credentials(error: &dyn StdError) -> bool {
     let text = chain(error).to_lowercase();
     text.contains("credential") || text.contains("identity")
 }

@@ -42,7 +42,7 @@ impl FileKey {
     }
 }
 
-/// It matches any stanza. The header's MAC then rejects every other file.
+/// A file key matches any stanza. The header's MAC then rejects every other file.
 impl Identity for FileKey {
     fn unwrap_stanza(&self, _: &Stanza) -> Option<Result<format::FileKey, DecryptError>> {
         Some(Ok(format::FileKey::new(Box::new(self.0))))

@@ -77,7 +77,8 @@ pub(crate) fn client(
     }))
 }
 
-/// The SDK cannot add exceptions to the proxy settings of the environment, and its credential chain
+/// Sends requests for the metadata service directly, and all others through the proxy settings. The
+/// SDK cannot add exceptions to the proxy settings of the environment, and its credential chain
 /// uses the same client.
 #[derive(Debug)]
 struct Routes {

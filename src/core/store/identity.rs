@@ -7,7 +7,7 @@ use age::{Identity, pq, x25519};
 /// Why a text is not an identity file. It never quotes the text, which is secret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidIdentity {
-    /// It has only comments and blank lines.
+    /// The text has only comments and blank lines.
     #[error("the identity contains no key (AGE-SECRET-KEY-…)")]
     Empty,
     /// A line is not a key.
@@ -18,7 +18,7 @@ pub enum InvalidIdentity {
         /// What the line is instead.
         cause: &'static str,
     },
-    /// It is valid, but for other recipients.
+    /// The identity is valid, but belongs to other recipients.
     #[error("the identity matches none of the recipients")]
     Unrelated,
 }

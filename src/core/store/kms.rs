@@ -70,7 +70,7 @@ impl Kms {
 
     /// Encrypts a secret of at most 4096 bytes. Decryption requires the same encryption context,
     /// which appears in the KMS audit log.
-    pub async fn guard(
+    pub async fn encrypt_secret(
         &self,
         key_id: &str,
         secret: &str,

@@ -30,10 +30,10 @@ static UNLOCKED: Mutex<BTreeMap<(String, String), String>> = Mutex::new(BTreeMap
 /// Why a passphrase is not accepted for new backups. It never quotes the passphrase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidPassphrase {
-    /// It can be guessed.
+    /// The passphrase is short enough to be guessed.
     #[error("the passphrase is shorter than {MIN_CHARACTERS} characters")]
     Short,
-    /// It cannot be typed at the prompt of `age`.
+    /// The passphrase cannot be typed at the prompt of `age`.
     #[error(
         "the passphrase contains a line break or another control character. If it comes from a \
          file, wrap it in trimspace()"

@@ -34,7 +34,7 @@ fn recipients(texts: &[String]) -> Result<Vec<Box<dyn Recipient>>, InvalidRecipi
                        key, which `age-keygen -y` prints";
             return Err(InvalidRecipient(why.to_owned()));
         }
-        // It may be a line of another kind of private key.
+        // The entry is not quoted, because it may be a line of another kind of private key.
         if !text.starts_with("age1") {
             let why = "an entry is not an age recipient. Use the public key (age1…) that \
                        `age-keygen` prints";
@@ -112,9 +112,9 @@ pub fn seal(content: &[u8], recipients: &[String]) -> Result<Vec<u8>, Error> {
 
 /// Encrypts what is written to it and sends the result in parts. It blocks, so it needs its own
 /// thread.
-pub(crate) struct Sealer(StreamWriter<Parts>);
+pub(crate) struct StreamEncryptor(StreamWriter<Parts>);
 
-impl Sealer {
+impl StreamEncryptor {
     /// Every part except the last has `part_size` bytes.
     pub(crate) fn new(
         recipients: &[String],
@@ -135,7 +135,7 @@ impl Sealer {
     }
 }
 
-impl Write for Sealer {
+impl Write for StreamEncryptor {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.0.write(bytes)
     }
@@ -306,7 +306,7 @@ mod tests {
     /// The parts of `content`, encrypted to `recipients`.
     fn parts(content: &[u8], recipients: &[String]) -> Vec<Vec<u8>> {
         let (sender, mut receiver) = mpsc::channel(1000);
-        let mut sealer = Sealer::new(recipients, 1000, sender).expect("recipients");
+        let mut sealer = StreamEncryptor::new(recipients, 1000, sender).expect("recipients");
         sealer.write_all(content).expect("an open channel");
         sealer.finish().expect("an open channel");
         std::iter::from_fn(|| receiver.blocking_recv()).collect()

@@ -46,7 +46,7 @@ pub fn client_through(
 }
 
 /// The maximum number of redirects.
-const REDIRECTS: usize = 10;
+const MAX_REDIRECTS: usize = 10;
 
 /// Refuses a redirect from HTTPS to HTTP, because the first image that is downloaded is the one
 /// that every destination gets.
@@ -54,7 +54,7 @@ fn follow(attempt: redirect::Attempt<'_>) -> redirect::Action {
     let before = attempt.previous().last();
     if before.is_some_and(|url| url.scheme() == "https") && attempt.url().scheme() != "https" {
         attempt.error("the redirect leaves HTTPS")
-    } else if attempt.previous().len() > REDIRECTS {
+    } else if attempt.previous().len() > MAX_REDIRECTS {
         attempt.error("too many redirects")
     } else {
         attempt.follow()

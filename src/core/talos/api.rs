@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
 
 use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use formats::{
-    backup::talos::{Address, Birth, Position},
+    backup::talos::{Address, BootstrapMode, Position},
     error::chain,
     pki::pem,
 };
@@ -31,7 +31,7 @@ use crate::{
     },
 };
 
-/// Without quorum, etcd does not respond.
+/// A probe needs a timeout, because etcd does not respond without quorum.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -71,7 +71,8 @@ impl Api {
 
     async fn query(&self, address: &Address) -> Result<Voter, BoxError> {
         let channel = self.connect(address).await?;
-        // This passes through the log, so it needs a voter, and the other responses are current.
+        // This request passes through the Raft log, so it succeeds only on a voter, and the
+        // responses after it are current.
         let Alarms { alarms } = unary(&channel, "EtcdAlarmList", ()).await?;
         let (Members { members }, Status { member: status }) = tokio::try_join!(
             unary(&channel, "EtcdMemberList", MemberListRequest { query_local: true }),
@@ -85,7 +86,9 @@ impl Api {
             term: status.raft_term,
             index: status.raft_index,
             members: members.iter().map(|member| member.id).collect(),
-            founder: members.iter().find_map(|member| Some((member.id, birth(member)?))),
+            first_member: members
+                .iter()
+                .find_map(|member| Some((member.id, bootstrap_mode(member)?))),
         };
         Ok(Voter { address: address.clone(), position, status, channel })
     }
@@ -158,17 +161,19 @@ fn describe(error: &BoxError) -> String {
     }
 }
 
-/// How the cluster began, if this was its first member. etcd hashes that member's peer URLs and the
-/// cluster token into its ID (`computeMemberId`). Talos bootstraps with etcd's default token, and
-/// recovers without one (`recoverFromSnapshot`).
-fn birth(member: &Member) -> Option<Birth> {
+/// How the cluster was bootstrapped, if this was its first member. etcd hashes that member's peer
+/// URLs and the cluster token into its ID (`computeMemberId`). Talos bootstraps with etcd's default
+/// token, and recovers without one (`recoverFromSnapshot`).
+fn bootstrap_mode(member: &Member) -> Option<BootstrapMode> {
     let urls: BTreeSet<&str> = member.peer_urls.iter().map(String::as_str).collect();
     let has_token = |token| {
         let text: String = urls.iter().copied().chain([token]).collect();
         digest(&SHA1_FOR_LEGACY_USE_ONLY, text.as_bytes()).as_ref()[..8] == member.id.to_be_bytes()
     };
-    let tokens = [("", Birth::Recovered), ("etcd-cluster", Birth::Empty)];
-    tokens.into_iter().find_map(|(token, birth)| has_token(token).then_some(birth))
+    let tokens = [("", BootstrapMode::Recovered), ("etcd-cluster", BootstrapMode::Empty)];
+    tokens
+        .into_iter()
+        .find_map(|(token, bootstrap_mode)| has_token(token).then_some(bootstrap_mode))
 }
 
 #[cfg(test)]
@@ -178,7 +183,7 @@ mod tests {
     #[test]
     fn recognizes_the_member_of_an_etcd_with_default_flags() {
         let member = |id| Member { id, peer_urls: vec!["http://localhost:2380".to_owned()] };
-        assert_eq!(birth(&member(0x8e9e_05c5_2164_694d)), Some(Birth::Empty));
-        assert_eq!(birth(&member(1)), None);
+        assert_eq!(bootstrap_mode(&member(0x8e9e_05c5_2164_694d)), Some(BootstrapMode::Empty));
+        assert_eq!(bootstrap_mode(&member(1)), None);
     }
 }

@@ -30,7 +30,8 @@ impl Source {
         id: &str,
         places: Places<'_>,
     ) -> Result<Self, Error> {
-        // First, so that no concurrent backup can have recorded a later position than the probes.
+        // The histories are read before the probes, so that no concurrent backup can have recorded
+        // a later position than the probes.
         let mut histories = Histories::read(id, &[]);
         if let Some(bucket) = places.bucket {
             histories = Histories::read(id, &bucket.list(places.folder).await?);
@@ -50,8 +51,8 @@ impl Source {
         }
         let positions: Vec<_> = voters.iter().map(|one| (&one.address, &one.position)).collect();
         let selection = histories.select(&positions).ok_or(Error::Unavailable(faults))?;
-        voters.retain(|voter| !selection.dissenters.contains(&voter.address));
-        // The leader is busier.
+        voters.retain(|voter| !selection.other_cluster_nodes.contains(&voter.address));
+        // The leader is tried last, because it is busier.
         voters.sort_by_key(|voter| voter.status.leader == voter.status.member_id);
         Ok(Self { api, voters, selection })
     }

@@ -88,7 +88,7 @@ pub fn diagnosis(
     let mut rows = Vec::new();
     for problem in problems {
         rows.push(problem_row(problem));
-        // The advice at the end replaces those that point to a guide or to an apply.
+        // The recovery advice at the end replaces the actions that point to a guide or to an apply.
         let is_replaced = matches!(
             problem.action,
             Some(Action::RecoverQuorum | Action::RestoreBackup | Action::PlanAndApply)

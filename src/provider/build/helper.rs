@@ -70,7 +70,7 @@ pub(crate) fn build(
             cargo.env(linker_variable(target), linker);
         }
         if *target != host {
-            // It names this machine's compiler. Without it, the cross compiler is found by its
+            // `CC` names this machine's compiler. Without it, the cross compiler is found by its
             // usual name.
             cargo.env_remove("CC");
         }

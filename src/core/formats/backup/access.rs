@@ -21,13 +21,13 @@ pub struct Rules {
     pub revision: u64,
     /// The keys and values of etcd's buckets, in hex.
     pub buckets: BTreeMap<String, BTreeMap<String, String>>,
-    /// They come from a record, which can be older than a snapshot.
+    /// Whether these rules come from a record, which can be older than a snapshot.
     #[serde(default)]
     pub is_saved: bool,
 }
 
 impl Rules {
-    /// Whether a restore puts them in place of those in its snapshot. It never disables
+    /// Whether a restore replaces the rules in its snapshot with these. A restore never disables
     /// authentication.
     pub fn replace(&self, snapshot: &Self) -> bool {
         self.is_enabled
@@ -65,13 +65,15 @@ impl Rules {
 /// An object in the [`FOLDER`].
 #[derive(Serialize, Deserialize)]
 pub struct Record {
-    /// It has the format, the encryption, and the revoked serial numbers, which are not secret.
+    /// The manifest has the format, the encryption, and the revoked serial numbers, which are not
+    /// secret.
     pub manifest: Manifest,
     /// The [`Rules`] as an age file, in hex.
     pub rules: String,
 }
 
-/// The name of a record. Hosts may not read objects, so it shows whether the record is current.
+/// The name of a record. Hosts may not read objects, so the name alone shows whether the record is
+/// current.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RecordName {
     /// In Unix seconds.
@@ -85,13 +87,13 @@ pub struct RecordName {
     pub schedule: String,
 }
 
-fn short(text: &str) -> String {
+fn short_digest(text: &str) -> String {
     sha256(text.as_bytes())[..12].to_owned()
 }
 
 impl RecordName {
-    /// The name for a new record, unless `files` has an equal or a better one. `keys`
-    /// identifies the encryption.
+    /// The name for a new record, unless this schedule's newest record in `files` has the same
+    /// content or more revocations. `keys` identifies the encryption.
     pub fn next(
         files: &[Listed],
         manifest: &Manifest,
@@ -101,11 +103,12 @@ impl RecordName {
     ) -> Option<Self> {
         let revoked = manifest.revoked.as_ref().map_or(0, BTreeSet::len);
         let serials = Some(manifest.revoked.clone().unwrap_or_default());
-        let digest = short(&format!("{keys} {serials:?} {}", rules.to_json()));
+        let digest = short_digest(&format!("{keys} {serials:?} {}", rules.to_json()));
         let all = Self::all(files, &manifest.client_name);
         let is_own =
             |name: &&Self| name.schedule == schedule && name.cluster_id == manifest.cluster_id;
-        // A host with a shorter list may have missed a revocation. One without a list checks none.
+        // A host with a shorter list may have missed a revocation. A host without a list checks no
+        // revocations.
         let is_covered = |newest: &Self| {
             newest.digest == digest || (manifest.revoked.is_some() && newest.revoked > revoked)
         };
@@ -115,7 +118,7 @@ impl RecordName {
                 .first()
                 .map_or(0, |newest| newest.at_s.saturating_add(1))
                 .max(manifest.taken_ms / 1000),
-            lineage: short(&manifest.client_name),
+            lineage: short_digest(&manifest.client_name),
             cluster_id: manifest.cluster_id.clone(),
             revoked,
             digest,
@@ -124,7 +127,7 @@ impl RecordName {
 
     /// The records of a cluster, its ancestors and its descendants, newest first.
     pub fn all(files: &[Listed], client_name: &str) -> Vec<Self> {
-        let lineage = short(client_name);
+        let lineage = short_digest(client_name);
         let names = files.iter().filter_map(|file| Self::parse(&file.path));
         names
             .filter(|name| name.lineage == lineage)
@@ -143,8 +146,8 @@ impl RecordName {
         own.filter(|name| schedules.insert(&name.schedule)).collect()
     }
 
-    /// The records that have all revocations between them: of each history, the newest one with the
-    /// longest list.
+    /// The records that together contain all revocations: for each history, the newest record with
+    /// the longest list.
     pub fn with_revocations(all: &[Self]) -> Vec<&Self> {
         let mut longest = BTreeMap::new();
         for name in all {
@@ -156,7 +159,7 @@ impl RecordName {
         longest.into_values().collect()
     }
 
-    /// The history that wrote it.
+    /// The history that wrote this record.
     pub fn history(&self) -> ClusterIdentity<'_> {
         ClusterIdentity::parse(&self.cluster_id)
     }

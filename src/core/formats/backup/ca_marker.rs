@@ -29,7 +29,7 @@ impl CaMarker {
         format!("{MARKERS}{}-{}/", job.cluster_id, job.name)
     }
 
-    /// The name of the empty object below that prefix.
+    /// The name of the marker, which is an empty object below [`Self::prefix`].
     pub fn name(&self) -> String {
         format!("{}-{}-{}", self.installed_s, self.id, self.generation)
     }
@@ -45,8 +45,8 @@ impl CaMarker {
         })
     }
 
-    /// What the listing of that prefix means for this host. A host on which an apply `is_running`
-    /// is about to get the next generation.
+    /// Decides from the listing of [`Self::prefix`] whether this host is superseded. If an apply
+    /// `is_running` on the host, the host is about to get the next generation.
     pub fn fence(&self, listed: &[Listed], is_running: bool) -> Fence {
         let markers: Vec<Self> = listed.iter().filter_map(|file| Self::parse(&file.path)).collect();
         let newest = markers.iter().chain([self]).max_by_key(|marker| marker.installed_s);

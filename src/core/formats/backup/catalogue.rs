@@ -63,15 +63,15 @@ pub struct Catalogue {
     written_s: BTreeMap<BackupName, i64>,
     /// The histories of recoveries that were given up.
     abandoned: BTreeSet<String>,
-    /// Of the snapshots whose manifests were read.
-    extents: BTreeMap<BackupName, revisions::Extent>,
+    /// The revision and quorum status of each snapshot whose manifest was read.
+    snapshot_revisions: BTreeMap<BackupName, revisions::SnapshotRevision>,
 }
 
 /// What a restore returns.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Choice {
     pub snapshot: BackupName,
-    /// `None` if it is only the snapshot.
+    /// `None` if only the snapshot is restored, without deltas.
     pub recovery: Option<Recovery>,
 }
 
@@ -88,8 +88,8 @@ impl Choice {
             .map_or(self.snapshot.taken_s, |found| found.point_s.unwrap_or(found.written_by_s))
     }
 
-    /// The value of `restore.from` that selects it, with the deltas that follow if it has no fixed
-    /// target.
+    /// The value of `restore.from` that selects this choice. It includes the deltas that follow if
+    /// `target` is `latest`.
     fn source(&self, target: RecoveryTarget) -> String {
         let deltas = if target == RecoveryTarget::Latest && self.recovery.is_some() {
             "@latest"
@@ -162,11 +162,12 @@ impl Catalogue {
         self.written_s(name).is_some_and(|written_s| name.taken_s > written_s + MAX_SKEW_S)
     }
 
-    /// Only the snapshots and deltas that lead to the present cluster of a lineage. It has no
-    /// listings.
+    /// Only the snapshots and deltas that lead to the present cluster of a lineage. The result has
+    /// no raw listings (`files` and `delta_files`).
     #[must_use]
     pub fn of(&self, lineage: &Lineage) -> Self {
-        let ends: BTreeMap<ClusterIdentity<'_>, i64> = self.ends(lineage).into_iter().collect();
+        let ends: BTreeMap<ClusterIdentity<'_>, i64> =
+            self.end_times(lineage).into_iter().collect();
         self.filtered(|history, at_s| {
             ends.get(&ClusterIdentity::parse(history)).is_some_and(|end_s| at_s < *end_s)
         })
@@ -174,7 +175,7 @@ impl Catalogue {
 
     fn filtered(&self, keep: impl Fn(&str, i64) -> bool) -> Self {
         let mut backups = self.backups.clone();
-        let stale = self.stale();
+        let stale = self.stale_snapshots();
         backups.retain(|(name, _)| {
             keep(&name.cluster_id, name.taken_s)
                 && !self.is_postdated(name)
@@ -196,7 +197,8 @@ impl Catalogue {
         newest.filter(|name| ids.len() == 1 || emptied_cluster(&name.cluster_id).is_none())
     }
 
-    /// An empty Talos cluster is left out once its original has a newer backup.
+    /// The IDs of the clusters that have snapshots. An empty Talos cluster is left out once its
+    /// original has a newer backup.
     fn ids(&self) -> BTreeSet<&str> {
         let mut ids = BTreeSet::new();
         let (dated, postdated): (Vec<_>, Vec<_>) =
@@ -212,10 +214,12 @@ impl Catalogue {
     /// Chooses among the backups of a lineage, unless the state, the markers and the backups
     /// disagree on its current incarnation.
     pub fn choose(&self, lineage: &Lineage, target: RecoveryTarget) -> Result<Choice, Unavailable> {
-        let starts = self.starts();
+        let starts = self.start_times();
         let of_each_incarnation = |id: &str| {
             let choices = starts.keys().filter(|history| history.id == id).filter_map(|history| {
-                self.filtered(|other, _| ClusterIdentity::parse(other) == *history).any(target).ok()
+                self.filtered(|other, _| ClusterIdentity::parse(other) == *history)
+                    .choose_from_all(target)
+                    .ok()
             });
             sources(choices.collect(), target)
         };
@@ -245,8 +249,8 @@ impl Catalogue {
         }
     }
 
-    /// If the lineage has no backups, as without a state, there must be no doubt which other
-    /// cluster is meant.
+    /// Chooses among the backups of the lineage. If it has none, as without a state, another
+    /// cluster is chosen only if it is the single candidate.
     fn choose_cluster(
         &self,
         lineage: &Lineage,
@@ -255,14 +259,15 @@ impl Catalogue {
         let own = self.of(lineage);
         let others = self.ids().into_iter().filter(|id| lineage.ids().all(|own| own != *id));
         let others: Vec<Self> = others.map(|id| self.of(&Lineage::latest_of(id))).collect();
-        let mut found: Vec<_> = others.iter().filter_map(|other| other.any(target).ok()).collect();
+        let mut found: Vec<_> =
+            others.iter().filter_map(|other| other.choose_from_all(target).ok()).collect();
         if !own.snapshots.is_empty() {
             let passed_over = self.filtered(|history, _| {
                 let history = ClusterIdentity::parse(history);
                 lineage.ids().any(|id| id == history.id) && !lineage.includes(history)
             });
-            found.extend(passed_over.any(target));
-            return match own.any(target) {
+            found.extend(passed_over.choose_from_all(target));
+            return match own.choose_from_all(target) {
                 Err(Unavailable::NoWindow | Unavailable::Outside(_)) if !found.is_empty() => {
                     Err(Unavailable::Unrelated(sources(found, target)))
                 }
@@ -274,16 +279,22 @@ impl Catalogue {
             RecoveryTarget::Time(at_s) => {
                 other.snapshots.first().is_some_and(|first| first.taken_s <= at_s)
             }
-            _ => !matches!(other.any(target), Err(Unavailable::NoWindow | Unavailable::Outside(_))),
+            _ => !matches!(
+                other.choose_from_all(target),
+                Err(Unavailable::NoWindow | Unavailable::Outside(_))
+            ),
         };
         match others.iter().filter(is_candidate).collect::<Vec<_>>()[..] {
-            [only] => only.any(target),
+            [only] => only.choose_from_all(target),
             _ if found.is_empty() => {
                 Err(select(&self.windows(), target).err().unwrap_or(Unavailable::NoWindow))
             }
             ref several => {
                 let source = |other: &&Self| {
-                    other.any(target).or_else(|_| other.any(RecoveryTarget::Latest)).ok()
+                    other
+                        .choose_from_all(target)
+                        .or_else(|_| other.choose_from_all(RecoveryTarget::Latest))
+                        .ok()
                 };
                 let choices = several.iter().filter_map(source).collect();
                 let is_emptied = self.ids().iter().any(|id| emptied_cluster(id).is_some());
@@ -294,11 +305,11 @@ impl Catalogue {
         }
     }
 
-    fn any(&self, target: RecoveryTarget) -> Result<Choice, Unavailable> {
+    fn choose_from_all(&self, target: RecoveryTarget) -> Result<Choice, Unavailable> {
         self.starting_at(&self.snapshots, target)
     }
 
-    /// Like [`Self::choose`], from one of these snapshots.
+    /// Like [`Self::choose`], but starts from one of `snapshots`.
     pub fn starting_at(
         &self,
         snapshots: &BTreeSet<BackupName>,
@@ -317,7 +328,8 @@ impl Catalogue {
 
     /// When the newest delta of a history was saved, if it is later than all that can be restored.
     pub fn unreachable_delta_s(&self, history: &str) -> Option<i64> {
-        let latest = self.filtered(|other, _| other == history).any(RecoveryTarget::Latest);
+        let latest =
+            self.filtered(|other, _| other == history).choose_from_all(RecoveryTarget::Latest);
         let reached_s = latest.map_or(0, |choice| choice.at_s());
         self.chains.newest_delta_s(history).filter(|at_s| *at_s > reached_s)
     }

@@ -30,7 +30,8 @@ impl<'a> ClusterIdentity<'a> {
         self.fence_among(paths.iter().filter_map(|path| ClusterIdentity::of_marker(path)))
     }
 
-    /// The same for the `marked` histories of any cluster. Writers and readers both use this rule.
+    /// Like [`Self::fence`], for the `marked` histories of any cluster. Writers and readers both
+    /// use this rule.
     pub(super) fn fence_among<'b>(
         self,
         marked: impl Iterator<Item = ClusterIdentity<'b>>,
@@ -49,9 +50,9 @@ impl<'a> ClusterIdentity<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fence {
     Current,
-    /// It is current, and its marker has yet to be written.
+    /// The history is current, and its marker has yet to be written.
     Unmarked,
-    /// A later incarnation has this marker.
+    /// A later incarnation has superseded the history, and has written this marker.
     Superseded(String),
 }
 
@@ -60,7 +61,7 @@ pub enum Fence {
 pub struct Lineage {
     /// Empty if the cluster does not exist yet.
     pub id: String,
-    /// The latest one that the state or a host knows.
+    /// The latest incarnation that the state or a host knows.
     pub incarnation: u32,
     /// The IDs of the clusters that it was restored from, nearest first.
     pub ancestors: Vec<String>,
@@ -74,7 +75,7 @@ impl Lineage {
         Self { id: id.to_owned(), incarnation: u32::MAX, ..Self::default() }
     }
 
-    /// The cluster at the end of the line.
+    /// The identity of the present cluster, which is the last one of the lineage.
     pub fn identity(&self) -> ClusterIdentity<'_> {
         ClusterIdentity { id: &self.id, incarnation: self.incarnation }
     }

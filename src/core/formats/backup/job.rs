@@ -68,18 +68,19 @@ pub struct Job {
 }
 
 impl Job {
-    /// Writes to the history of an incarnation. It comes from the member's manifest, so that the
-    /// job file stays as it is, and no job can move an old member to a later history.
+    /// Makes the job write to the history of `incarnation`. The incarnation comes from the member's
+    /// manifest, so that the job file stays as it is, and no job can move an old member to a later
+    /// history.
     pub fn use_incarnation(&mut self, incarnation: u32) {
         self.cluster_id = ClusterIdentity { incarnation, ..self.history() }.to_string();
     }
 
-    /// Whether it backs up a cluster with a member on this host.
+    /// Whether the job backs up a cluster with a member on this host.
     pub fn has_member(&self) -> bool {
         self.ca_directory.is_none() && self.talos.is_none()
     }
 
-    /// The history that it writes to.
+    /// The history that the job writes to.
     pub fn history(&self) -> ClusterIdentity<'_> {
         ClusterIdentity::parse(&self.cluster_id)
     }
@@ -257,13 +258,13 @@ pub struct Retention {
 }
 
 impl Retention {
-    /// How many backups it keeps in the end, if one is taken at this interval.
+    /// How many backups are kept in the steady state, if one is taken every `interval_s` seconds.
     pub fn count(&self, interval_s: u64) -> u64 {
         let recent = u64::from(self.days) * 86_400 / interval_s.max(1);
         (recent + self.older_count()).max(self.keep_last as u64)
     }
 
-    /// How many backups it keeps beyond `days`. Tiers overlap, so only the largest counts.
+    /// How many backups are kept beyond `days`. Tiers overlap, so only the largest counts.
     pub fn older_count(&self) -> u64 {
         let Tiers { hourly, daily, weekly, monthly } = self.tiers;
         hourly.max(daily).max(weekly).max(monthly) as u64

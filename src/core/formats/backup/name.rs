@@ -9,7 +9,7 @@ use crate::{etcd::identity::ClusterIdentity, name::Name};
 /// The subfolder of a cluster's folder in which hosts claim the next backup.
 pub const CLAIMS: &str = "claims/";
 
-const DAY: StaticFormatDescription = format_description!("[year]/[month]/");
+const MONTH_FOLDER: StaticFormatDescription = format_description!("[year]/[month]/");
 pub(super) const INSTANT: StaticFormatDescription =
     format_description!("[year][month][day]T[hour][minute][second]Z");
 
@@ -72,7 +72,7 @@ impl BackupName {
         let taken = OffsetDateTime::from_unix_timestamp(self.taken_s);
         let taken = taken.unwrap_or(OffsetDateTime::UNIX_EPOCH);
         let text = |format| taken.format(format).expect("the format is valid for every timestamp");
-        format!("{}{}-{}-{}", text(DAY), text(INSTANT), self.cluster_id, self.schedule)
+        format!("{}{}-{}-{}", text(MONTH_FOLDER), text(INSTANT), self.cluster_id, self.schedule)
     }
 
     /// The encrypted snapshot.

@@ -10,10 +10,11 @@ use super::{
 /// What `latest` would restore from one bucket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BucketCopy {
-    /// `ca_pem` is empty if there is one.
+    /// The bucket's settings. A configured `ca_pem` is replaced with an empty string.
     pub s3: S3,
     pub decryption: Decryption,
-    /// `None` if the bucket has no backup of the cluster. The error is why that is unknown.
+    /// `None` if the bucket has no backup of the cluster. The error is the reason why the newest
+    /// point is unknown.
     pub point: Result<Option<NewestPoint>, String>,
 }
 
@@ -55,7 +56,8 @@ impl BucketCopy {
         Self { s3: S3 { ca_pem, proxy: None, ..s3.clone() }, decryption, point }
     }
 
-    /// Whether nothing is left to learn about it.
+    /// Whether the result is final: the bucket has no backup, or the revision of its newest point
+    /// is known.
     pub fn is_complete(&self) -> bool {
         matches!(self.point, Ok(None | Some(NewestPoint { revision: Some(_), .. })))
     }

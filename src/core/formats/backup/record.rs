@@ -16,10 +16,10 @@ pub struct Record {
     /// [`Job::fingerprint`](super::Job::fingerprint) at the last successful run.
     #[serde(default)]
     pub fingerprint: String,
-    /// Problems in that run that did not prevent the backup.
+    /// Failures in that run that did not prevent the backup.
     #[serde(default)]
     pub warnings: Vec<String>,
-    /// The parts of that run that they concern, as the metrics name them.
+    /// The parts of that run that the warnings concern, as the metrics name them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failed_parts: Vec<String>,
     /// How many backups of the latest size fit in the local directory, including the existing ones.

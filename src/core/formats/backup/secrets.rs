@@ -34,7 +34,8 @@ pub type Inventory = BTreeMap<SecretName, String>;
 /// The part of a schedule's manifest that the helper reads.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Unverified {
-    /// What this host received after the other hosts, until it has taken a backup.
+    /// The secrets that this host received after the other hosts. They are listed until the host
+    /// has taken a backup.
     #[serde(default, rename = "unverified_secrets", skip_serializing_if = "BTreeSet::is_empty")]
     pub secrets: BTreeSet<SecretName>,
 }
@@ -104,8 +105,8 @@ impl SecretName {
 }
 
 impl Secrets {
-    /// The secrets that are set, each with its access key ID or an empty string. It reveals no more
-    /// than a state does.
+    /// The secrets that are set, each with its access key ID or an empty string. The inventory
+    /// reveals no more than a state does.
     pub fn inventory(&self) -> Inventory {
         let id = |key: &Option<Credentials>| Some(key.as_ref()?.access_key_id.clone());
         let present =
@@ -169,8 +170,8 @@ impl Secrets {
         Ok(self)
     }
 
-    /// What the hosts of a schedule compare, because no backup can verify it. The digests must stay
-    /// as secret as the values.
+    /// The digests of the secrets that no backup can verify, which the hosts of a schedule compare
+    /// instead. The digests must stay as secret as the values.
     pub fn digests(&self) -> BTreeMap<SecretName, String> {
         let digest = |url: &Option<String>| {
             url.as_ref().filter(|url| !url.is_empty()).map(|url| sha256(url.as_bytes()))

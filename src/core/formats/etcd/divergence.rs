@@ -1,14 +1,14 @@
 //! Finds members whose data has diverged, before etcd raises its alarm.
 //!
 //! After a crash, a member may skip raft entries and still count them as applied. It answers
-//! without those writes, and etcd notices only at a compaction, which may be hours away. Its
-//! revision shows it at once: 52, 52 and 32 at the same index.
+//! without those writes, and etcd notices only at a compaction, which may be hours away. The
+//! member's revision shows the divergence at once: 52, 52 and 32 at the same index.
 //!
 //! Under load, members are never observed at the same index, and etcd does not read index and
 //! revision atomically. So each member is queried twice. The first response gives the applied
-//! index, and the second the revision and then the committed index, which enclose that revision.
-//! An entry raises the revision by at most one, so a member that is further behind another than
-//! the entries between them explain has other data. A member that merely lags never is.
+//! index, and the second the revision and then the committed index, which enclose that revision. An
+//! entry raises the revision by at most one, so a member that is further behind another than the
+//! entries between them explain has other data. A member that merely lags is never that far behind.
 
 use crate::etcd::quorum::Quorum;
 
@@ -56,7 +56,7 @@ impl Position {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Verdict {
     Consistent,
-    /// It lacks writes of another member, and no majority shows which of them is right.
+    /// The member lacks writes of another member, and no majority shows which of them is right.
     Behind,
     /// A majority has other data.
     Outvoted,

@@ -1,11 +1,12 @@
 //! Cluster identity: which cluster a state, a host or a backup belongs to (ADR 42).
 //!
-//! A name does not tell, because a drill or a second state can use it too. So a creation generates
-//! an ID. A recovery with the state keeps that ID, so that certificates and dependent resources
-//! stay valid. But the lost hosts can return, with the same ID, their old data and their timers,
-//! and with a quorum of their own. The identity is therefore the ID and an *incarnation*. A
-//! recovery on new hosts and a forced new cluster raise the incarnation. A restore in place does
-//! not. A recovery without the state creates a cluster with another ID, which fences nothing.
+//! A name does not identify a cluster, because a drill or a second state can use it too. So a
+//! creation generates an ID. A recovery with the state keeps that ID, so that certificates and
+//! dependent resources stay valid. But the lost hosts can return, with the same ID, their old data
+//! and their timers, and with a quorum of their own. The identity is therefore the ID and an
+//! *incarnation*. A recovery on new hosts and a forced new cluster raise the incarnation. A restore
+//! in place does not. A recovery without the state creates a cluster with another ID, which fences
+//! nothing.
 //!
 //! For example, `0af` on the hosts A is lost, and recovered on the hosts B as `0afr2`. Then A
 //! returns. It is [`Relation::Earlier`], because it lacks every write since the recovery:
@@ -37,15 +38,15 @@ pub struct ClusterIdentity<'a> {
     pub incarnation: u32,
 }
 
-/// What one [`ClusterIdentity`] is to another.
+/// How one [`ClusterIdentity`] relates to a reference identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Relation {
     Same,
-    /// A recovery has superseded it.
+    /// A recovery has superseded this incarnation.
     Earlier,
-    /// It results from a later recovery.
+    /// This incarnation results from a later recovery.
     Later,
-    /// It has another ID.
+    /// The two identities have different IDs.
     Other,
 }
 

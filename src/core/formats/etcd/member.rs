@@ -117,8 +117,8 @@ pub fn placed(configuration: &str) -> Option<Placed> {
     })
 }
 
-/// Whether this etcd may be ended abruptly. The first releases of 3.5 can lose an applied entry if
-/// they crash under load.
+/// Whether this version of etcd can be killed safely. The first releases of 3.5 can lose an applied
+/// entry if they crash under load.
 pub fn survives_a_crash(version: &str) -> bool {
     !["3.5.0", "3.5.1", "3.5.2"].contains(&version)
 }

@@ -90,7 +90,7 @@ pub struct Manifest {
     /// would start with.
     pub started_with: String,
     /// Whether this node is active rather than a standby.
-    #[serde(default = "yes")]
+    #[serde(default = "default_signs")]
     pub signs: bool,
     /// The configuration to recover on import. Opaque to this crate.
     #[serde(default)]
@@ -98,7 +98,7 @@ pub struct Manifest {
 }
 
 /// Manifests from versions without standbys always describe the active node.
-fn yes() -> bool {
+fn default_signs() -> bool {
     true
 }
 

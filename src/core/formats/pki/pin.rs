@@ -11,9 +11,9 @@ const PREFIX: &str = "# member certificate: ";
 /// A certificate that identifies a member by itself.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Pin {
-    /// Its SHA-256 in hex.
+    /// The certificate's SHA-256 in hex.
     Fingerprint(String),
-    /// Its absolute path on this host, where the previous tool may renew it.
+    /// The certificate's absolute path on this host, where the previous tool may renew it.
     File(String),
 }
 

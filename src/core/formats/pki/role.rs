@@ -42,7 +42,7 @@ impl fmt::Display for Role {
 
 /// The suffix of role names: `<scope>.<cluster>.<role>.etcd.internal`. Clusters that older versions
 /// created have no scope.
-const ROLES: &str = ".etcd.internal";
+const ROLE_SUFFIX: &str = ".etcd.internal";
 
 /// etcd's administrator. While authentication is enabled, etcd guarantees that this user exists and
 /// has the role of the same name. Only the client certificates of members may have it as their
@@ -51,7 +51,8 @@ pub const ROOT_USER: &str = "root";
 
 /// Whether a name is below `etcd.internal`, where names grant access.
 pub fn is_reserved(name: &str) -> bool {
-    format!(".{}", domain::strip(name.to_ascii_lowercase().trim_end_matches('.'))).ends_with(ROLES)
+    format!(".{}", domain::strip(name.to_ascii_lowercase().trim_end_matches('.')))
+        .ends_with(ROLE_SUFFIX)
 }
 
 /// Whether `cluster` may have `name` in its certificates. Role names grant access, so a cluster may
@@ -64,8 +65,8 @@ pub fn may_have(cluster: &str, name: &str) -> bool {
     if is_reserved_ca_name(name) {
         return false;
     }
-    let Some(stem) = name.strip_suffix(ROLES) else {
-        return name != ROLES.trim_start_matches('.');
+    let Some(stem) = name.strip_suffix(ROLE_SUFFIX) else {
+        return name != ROLE_SUFFIX.trim_start_matches('.');
     };
     let Some((owner, role)) = stem.rsplit_once('.') else {
         return false;
@@ -89,12 +90,12 @@ pub fn is_scope(text: &str) -> bool {
 /// The server certificate name of the cluster whose members require `client_name` in client
 /// certificates.
 pub fn server_name(client_name: &str) -> String {
-    let [client, server] = [Role::Client, Role::Server].map(|role| format!(".{role}{ROLES}"));
+    let [client, server] = [Role::Client, Role::Server].map(|role| format!(".{role}{ROLE_SUFFIX}"));
     client_name.replace(&client, &server)
 }
 
 /// The common name for `role`. If etcd's authentication is enabled, it is the user name
 /// (`AuthInfoFromTLS`).
 pub fn common_name(cluster: &Name, role: Role) -> String {
-    format!("{cluster}.{role}{ROLES}")
+    format!("{cluster}.{role}{ROLE_SUFFIX}")
 }

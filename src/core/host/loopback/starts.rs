@@ -73,7 +73,7 @@ async fn a_banner_is_skipped_up_to_its_limit() {
     let node = pool(&sshd).node(&target(&sshd)).await.expect("the banner is below the limit");
     observe(&node).await;
     let sshd = forced("head -c 70000 /dev/zero").await;
-    assert_eq!(refusal(&pool(&sshd), &target(&sshd)).await.0, Refusal::Chatty);
+    assert_eq!(refusal(&pool(&sshd), &target(&sshd)).await.0, Refusal::TooMuchOutput);
 }
 
 #[tokio::test]
@@ -117,7 +117,7 @@ async fn uploads_once_to_a_host_that_keeps_requesting_the_helper() {
     })
     .await;
     let (refusal, _) = refusal(&pool(&sshd), &target(&sshd)).await;
-    assert_eq!(refusal, Refusal::AskedAgain);
+    assert_eq!(refusal, Refusal::RepeatedUploadRequest);
     let sendings = fs::read_to_string(sshd.path().join("sendings")).expect("one sending");
     assert_eq!(sendings, "sent\n");
 }

@@ -23,7 +23,7 @@ async fn attempts(error: Error, is_new_machine: bool) -> Vec<Instant> {
         Profile { sudo_password: Some(Secret::new("typo")), ..Profile::new("ops") }.into();
     let target =
         SshTarget { host: "one".to_owned(), port: 22, user: None, host_key: None, profile };
-    let targets = [1, 2, 3].map(|seconds| target.accepting_within(Duration::from_secs(seconds)));
+    let targets = [1, 2, 3].map(|seconds| target.with_accept_timeout(Duration::from_secs(seconds)));
     for _ in 0..120 {
         join_all(targets.iter().map(|target| pool.retry(target, is_new_machine))).await;
         sleep(Duration::from_secs(1)).await;

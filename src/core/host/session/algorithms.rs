@@ -44,7 +44,7 @@ pub(super) fn same_type(one: &Algorithm, other: &Algorithm) -> bool {
     one == other || matches!((one, other), (Algorithm::Rsa { .. }, Algorithm::Rsa { .. }))
 }
 
-pub(super) fn without(algorithms: &[Algorithm], kind: &str) -> Vec<Algorithm> {
+pub(super) fn without_key_type(algorithms: &[Algorithm], kind: &str) -> Vec<Algorithm> {
     algorithms
         .iter()
         .filter(|algorithm| match algorithm {

@@ -39,8 +39,9 @@ pub(crate) async fn login(
     identities: &[Identity],
     banner: &Banner,
 ) -> Result<(), Error> {
-    // As OpenSSH does. Tailscale SSH needs no credentials, and sshd sends its banner only with its
-    // first response, which a key that awaits approval would hold back.
+    // The method `none` comes first, as in OpenSSH. Tailscale SSH needs no credentials, and sshd
+    // sends its banner only with its first response, which a key that awaits approval would hold
+    // back.
     if matches!(handle.authenticate_none(user).await, Ok(AuthResult::Success)) {
         return Ok(());
     }
@@ -55,7 +56,7 @@ pub(crate) async fn login(
         sent_password: false,
         rsa_hashes: None,
     };
-    if login.all(identities).await {
+    if login.try_identities(identities).await {
         return Ok(());
     }
     let is_cut = login.handle.is_closed();
@@ -87,14 +88,14 @@ struct Login<'a> {
 }
 
 /// A configured key, decoded.
-struct Loaded {
+struct LoadedKey {
     name: String,
     key: Arc<PrivateKey>,
     certificate: Option<Certificate>,
 }
 
 impl Login<'_> {
-    async fn all(&mut self, identities: &[Identity]) -> bool {
+    async fn try_identities(&mut self, identities: &[Identity]) -> bool {
         let mut loaded = Vec::new();
         for identity in identities {
             match load(identity) {
@@ -108,21 +109,21 @@ impl Login<'_> {
         }
         for key in &loaded {
             if let Some(certificate) = &key.certificate
-                && self.certificate(key, certificate).await
+                && self.try_certificate(key, certificate).await
             {
                 return true;
             }
         }
         for key in &loaded {
-            if self.key(key).await {
+            if self.try_key(key).await {
                 return true;
             }
         }
         for identity in identities {
             let is_accepted = match identity {
-                Identity::Agent { socket } => self.agent(socket, false).await,
+                Identity::Agent { socket } => self.try_agent(socket, false).await,
                 Identity::AgentSelection { socket } if !self.selected.is_empty() => {
-                    self.agent(socket, true).await
+                    self.try_agent(socket, true).await
                 }
                 _ => false,
             };
@@ -132,7 +133,7 @@ impl Login<'_> {
         }
         for identity in identities {
             if let Identity::Password(password) = identity
-                && self.password(password).await
+                && self.try_password(password).await
             {
                 return true;
             }
@@ -140,7 +141,7 @@ impl Login<'_> {
         false
     }
 
-    fn may(&self, kind: MethodKind) -> bool {
+    fn can_try(&self, kind: MethodKind) -> bool {
         !self.handle.is_closed() && self.accepted.contains(&kind)
     }
 
@@ -192,9 +193,9 @@ impl Login<'_> {
         }
     }
 
-    async fn certificate(&mut self, loaded: &Loaded, certificate: &Certificate) -> bool {
+    async fn try_certificate(&mut self, loaded: &LoadedKey, certificate: &Certificate) -> bool {
         for hash in self.hashes(&certificate.algorithm()).await {
-            if !self.may(MethodKind::PublicKey) {
+            if !self.can_try(MethodKind::PublicKey) {
                 return false;
             }
             let mut signer = LocalSigner(Arc::clone(&loaded.key));
@@ -209,14 +210,14 @@ impl Login<'_> {
         false
     }
 
-    async fn key(&mut self, loaded: &Loaded) -> bool {
+    async fn try_key(&mut self, loaded: &LoadedKey) -> bool {
         let hashes = self.hashes(&loaded.key.algorithm()).await;
         if hashes.is_empty() {
             self.tried
                 .push(format!("{}: the server accepts RSA keys only with SHA-1", loaded.name));
         }
         for hash in hashes {
-            if !self.may(MethodKind::PublicKey) {
+            if !self.can_try(MethodKind::PublicKey) {
                 return false;
             }
             let key = PrivateKeyWithHashAlg::new(Arc::clone(&loaded.key), hash);
@@ -229,7 +230,7 @@ impl Login<'_> {
         false
     }
 
-    async fn agent(&mut self, socket: &Path, only_selected: bool) -> bool {
+    async fn try_agent(&mut self, socket: &Path, only_selected: bool) -> bool {
         let name = format!("agent {}", socket.display());
         let mut agent = match AgentClient::connect_uds(socket).await {
             Ok(agent) => agent,
@@ -271,7 +272,7 @@ impl Login<'_> {
                 AgentIdentity::Certificate { certificate, .. } => certificate.algorithm(),
             };
             for hash in self.hashes(&algorithm).await {
-                if !self.may(MethodKind::PublicKey) {
+                if !self.can_try(MethodKind::PublicKey) {
                     return false;
                 }
                 let (what, answer) = match &identity {
@@ -306,8 +307,8 @@ impl Login<'_> {
         false
     }
 
-    async fn password(&mut self, password: &Secret) -> bool {
-        if self.may(MethodKind::Password) {
+    async fn try_password(&mut self, password: &Secret) -> bool {
+        if self.can_try(MethodKind::Password) {
             let answer = self.handle.authenticate_password(self.user, password.expose()).await;
             if self.note_answer("password", answer) {
                 return true;
@@ -319,14 +320,14 @@ impl Login<'_> {
             }
         }
         // With PAM, the password is the answer to a prompt.
-        if !self.may(MethodKind::KeyboardInteractive) {
+        if !self.can_try(MethodKind::KeyboardInteractive) {
             return false;
         }
-        let answer = self.interactive(password).await;
+        let answer = self.try_interactive(password).await;
         self.note_answer("password (keyboard-interactive)", answer)
     }
 
-    async fn interactive(&mut self, password: &Secret) -> Result<AuthResult, russh::Error> {
+    async fn try_interactive(&mut self, password: &Secret) -> Result<AuthResult, russh::Error> {
         let mut answer =
             self.handle.authenticate_keyboard_interactive_start(self.user, None::<String>).await?;
         for _ in 0..MAX_ROUNDS {
@@ -354,14 +355,14 @@ impl Login<'_> {
 }
 
 /// A configured key that cannot sign here.
-struct Unusable {
+struct UnusableKey {
     reason: String,
     /// Its public half, by which an agent's key is selected.
     public_key: Option<Box<PublicKey>>,
 }
 
 /// Loads the key of an identity; `None` for agents and passwords.
-fn load(identity: &Identity) -> Option<Result<Loaded, Unusable>> {
+fn load(identity: &Identity) -> Option<Result<LoadedKey, UnusableKey>> {
     match identity {
         Identity::Agent { .. } | Identity::AgentSelection { .. } | Identity::Password(_) => None,
         Identity::Key { pem, passphrase, certificate } => {
@@ -369,7 +370,7 @@ fn load(identity: &Identity) -> Option<Result<Loaded, Unusable>> {
         }
         Identity::KeyFile { path, passphrase, certificate_file } => {
             let loaded = load_file(path, passphrase.as_ref(), certificate_file.as_deref());
-            Some(loaded.map_err(|unusable| Unusable {
+            Some(loaded.map_err(|unusable| UnusableKey {
                 public_key: unusable.public_key.or_else(|| {
                     let line = read_text(&with_suffix(path, ".pub")).ok()?;
                     PublicKey::from_openssh(&type_and_key(&line)).ok().map(Box::new)
@@ -384,9 +385,9 @@ fn load_file(
     path: &Path,
     passphrase: Option<&Secret>,
     certificate_file: Option<&Path>,
-) -> Result<Loaded, Unusable> {
+) -> Result<LoadedKey, UnusableKey> {
     let name = format!("key file {}", path.display());
-    let unreadable = |name: &str, error: std::io::Error| Unusable {
+    let unreadable = |name: &str, error: std::io::Error| UnusableKey {
         reason: format!("{name}: {error}"),
         public_key: None,
     };
@@ -407,9 +408,9 @@ fn parse(
     pem: &Secret,
     passphrase: Option<&Secret>,
     certificate: Option<&str>,
-) -> Result<Loaded, Unusable> {
+) -> Result<LoadedKey, UnusableKey> {
     let unusable =
-        |reason: &str, public_key| Unusable { reason: format!("{name}: {reason}"), public_key };
+        |reason: &str, public_key| UnusableKey { reason: format!("{name}: {reason}"), public_key };
     let key = private_key::decode(pem.expose(), passphrase.map(Secret::expose));
     let key = key.map_err(|error| {
         let reason = error.to_string();
@@ -424,7 +425,7 @@ fn parse(
         return Err(unusable("a hardware key works only through an agent", public_key));
     }
     let certificate = certificate.map(|text| Certificate::from_openssh(&type_and_key(text)));
-    Ok(Loaded {
+    Ok(LoadedKey {
         name: name.to_owned(),
         key: Arc::new(key),
         certificate: certificate

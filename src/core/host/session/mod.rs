@@ -23,7 +23,7 @@ use russh::{
 };
 use tokio::time::timeout;
 
-use algorithms::{ALGORITHMS, CIPHERS, key_exchanges, same_type, without};
+use algorithms::{ALGORITHMS, CIPHERS, key_exchanges, same_type, without_key_type};
 use dial::dial;
 use formats::mutex::lock_ignoring_poison;
 use peer::Peer;
@@ -156,8 +156,8 @@ impl Hop<'_> {
                         .await
                         .unwrap_or_else(|_| Err(self.timeout(self.timing.login, LOGGING_IN)))?;
                     lock_ignoring_poison(&banner).clear();
-                    // Not before the login: cloud-init replaces the image's host keys before it
-                    // authorizes ours.
+                    // The key is pinned only after the login, because cloud-init replaces the
+                    // image's host keys before it authorizes ours.
                     if let Some((first_use, key)) = self.first_use.zip(key) {
                         let name = known_hosts::name(name, port);
                         first_use.learn(&name, &key)?;
@@ -175,7 +175,7 @@ impl Hop<'_> {
                     let HostKeyError::NotPinned { kind, .. } = &*mismatch else {
                         return Err(mismatch.into());
                     };
-                    let left = without(&algorithms, kind);
+                    let left = without_key_type(&algorithms, kind);
                     if left.is_empty() || left.len() == algorithms.len() {
                         return Err(first_mismatch.unwrap_or(mismatch).into());
                     }

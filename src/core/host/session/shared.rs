@@ -19,7 +19,7 @@ struct Attempt {
 }
 
 type Slot = Arc<AsyncMutex<Option<Attempt>>>;
-/// What a server has sent during a login that has not succeeded.
+/// The banner that a server has sent during a login that has not succeeded.
 pub(super) type Banner = Arc<Mutex<String>>;
 
 #[derive(Default)]

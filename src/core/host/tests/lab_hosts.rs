@@ -103,8 +103,8 @@ async fn refusal(target: &SshTarget, helpers: HelperSource) -> Refusal {
     let error = Pool::new(helpers, "the tests of host").node(target).await.expect_err("a refusal");
     let Error::Start { host, refusal, .. } = &error else { panic!("{error:?}") };
     assert_eq!(*host, target.host);
-    assert!(!error.hint().is_empty() && !error.holds().is_empty());
-    println!("{refusal:?}: {error}. {} Hint: {}", error.holds(), error.hint());
+    assert!(!error.hint().is_empty() && !error.current_state().is_empty());
+    println!("{refusal:?}: {error}. {} Hint: {}", error.current_state(), error.hint());
     *refusal
 }
 
@@ -231,14 +231,14 @@ async fn recognises_logins_without_a_shell_and_talks_past_chatty_ones() {
     bashrc("echo welcome to the machine; echo and to stderr >&2; printf \"no line end\"");
     pool().node(&target).await.expect("a banner is skipped");
     bashrc("head -c 100000 /dev/zero | tr \"\\0\" x");
-    assert_eq!(refusal(&target, helpers()).await, Refusal::Chatty);
+    assert_eq!(refusal(&target, helpers()).await, Refusal::TooMuchOutput);
     bashrc("echo not today; exit 1");
     assert_eq!(refusal(&target, helpers()).await, Refusal::NoShell);
     bashrc("exec cat");
     let hurried = self::target(host, |profile| {
         profile.timing.start = Duration::from_millis(500);
     });
-    assert_eq!(refusal(&hurried, helpers()).await, Refusal::Silent);
+    assert_eq!(refusal(&hurried, helpers()).await, Refusal::NotReadyInTime);
     for shell in ["/usr/sbin/nologin", "/bin/false"] {
         root(host, &format!("usermod -s {shell} ops"));
         assert_eq!(refusal(&target, helpers()).await, Refusal::NoShell, "{shell}");

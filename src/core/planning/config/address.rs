@@ -49,8 +49,8 @@ pub fn plain(text: &str) -> &str {
     inner.filter(|inner| inner.parse::<IpAddr>().is_ok()).unwrap_or(text)
 }
 
-/// What to write for a host that is given as another tool prints it: with a scheme, a user, a port
-/// or a prefix length.
+/// Suggests the correct form of a host that is written as another tool prints it: with a scheme, a
+/// user, a port or a prefix length.
 pub fn spelling(text: &str) -> Option<String> {
     let mut removed = Vec::new();
     let mut host = text;
@@ -84,12 +84,13 @@ pub fn is_mistyped(text: &str) -> bool {
     is_numeric && text.contains('.') && text.parse::<IpAddr>().is_err()
 }
 
-/// The cause for a text that [`is_mistyped`].
+/// The cause in the diagnostic for a text that [`is_mistyped`].
 pub fn mistyped(text: &str) -> String {
     format!("\"{text}\" is not an IP address: an IPv4 address has four numbers from 0 to 255.")
 }
 
-/// The cause for a text that is not [a name](is_name), with its right spelling if there is one.
+/// The cause in the diagnostic for a text that is not [a name](is_name), with its right spelling if
+/// there is one.
 pub fn invalid(text: &str) -> String {
     let without_dot = text.strip_suffix('.').filter(|name| is_name(name));
     let without_dot = without_dot.map(|name| format!("Write \"{name}\", without the final dot."));

@@ -1,4 +1,4 @@
-//! Validates URLs. Earlier releases accepted many that are wrong, so most of these problems are
+//! Validates URLs. Earlier releases accepted many that are wrong, so most of these diagnostics are
 //! errors only if the value is new.
 
 use formats::{
@@ -9,7 +9,7 @@ use model::{Diagnostics, Path};
 
 const SUMMARY: &str = "Invalid URL";
 
-/// Refuses what no release has accepted as the endpoint of a service.
+/// Reports an error for a URL that no release has accepted as the endpoint of a service.
 pub fn check_form(place: impl Into<Path>, url: &str, diagnostics: &mut Diagnostics) {
     if let Err(why @ (InvalidUrl::Start | InvalidUrl::Whitespace)) = Endpoint::parse(word(url)) {
         let detail = format!("{url:?} is not a valid URL: {why}.");

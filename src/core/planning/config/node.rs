@@ -63,14 +63,14 @@ pub struct Node {
     pub machine: Option<String>,
 }
 
-/// Resolves the addresses of all nodes; problems are reported at `nodes`.
+/// Resolves the addresses of all nodes. Diagnostics point at `nodes`.
 pub fn resolve(
     entries: &BTreeMap<String, NodeConfig>,
     diagnostics: &mut Diagnostics,
 ) -> BTreeMap<NodeKey, Node> {
     let mut nodes = BTreeMap::new();
     let mut hosts: BTreeMap<IpAddr, &str> = BTreeMap::new();
-    let mut ways: BTreeMap<_, &str> = BTreeMap::new();
+    let mut ssh_routes: BTreeMap<_, &str> = BTreeMap::new();
     let mut advertised: BTreeMap<String, &str> = BTreeMap::new();
     for (key, config) in entries {
         let parsed = match NodeKey::parse(key) {
@@ -102,8 +102,8 @@ pub fn resolve(
             );
             continue;
         }
-        let way = (&config.host, config.port.unwrap_or(22), &config.ssh_profile);
-        if let Some(other) = ways.insert(way, key) {
+        let ssh_route = (&config.host, config.port.unwrap_or(22), &config.ssh_profile);
+        if let Some(other) = ssh_routes.insert(ssh_route, key) {
             diagnostics.error(
                 NodeConfig::path(key, NodeConfig::HOST),
                 "Two nodes on one host",
@@ -185,7 +185,8 @@ fn unreachable_hint(config: &NodeConfig, member: AttributeName) -> String {
         .to_owned()
 }
 
-/// Names are used in URLs, comma-separated lists and certificates.
+/// Validates a node's names and its SSH port. Names are used in URLs, comma-separated lists and
+/// certificates.
 fn check_names(key: &str, config: &NodeConfig, diagnostics: &mut Diagnostics) {
     check_name(NodeConfig::path(key, NodeConfig::HOST), "Invalid host", &config.host, diagnostics);
     if config.port.is_some_and(|port| !(1..=65_535).contains(&port)) {
@@ -213,7 +214,7 @@ fn check_names(key: &str, config: &NodeConfig, diagnostics: &mut Diagnostics) {
     check_sans(&NodeConfig::path(key, NodeConfig::SERVER_SANS), &config.server_sans, diagnostics);
 }
 
-/// Names for server certificates.
+/// Validates the additional names for server certificates.
 pub fn check_sans(place: &Path, sans: &[String], diagnostics: &mut Diagnostics) {
     for san in sans {
         let name = san.strip_prefix("*.").filter(|name| address::is_name(name)).unwrap_or(san);

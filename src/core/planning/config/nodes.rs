@@ -17,7 +17,7 @@ use super::{
     suggestion::nearest,
 };
 
-/// Members of a node, with what they hold.
+/// The attributes of a node, with their types.
 pub(super) const MEMBERS: [(&str, &str); 9] = [
     ("host", "string, required"),
     ("address", "string"),
@@ -30,18 +30,18 @@ pub(super) const MEMBERS: [(&str, &str); 9] = [
     ("machine", "string"),
 ];
 
-/// The members that say which machine a node is.
+/// The attributes that identify the machine of a node.
 const IDENTITY: [&str; 3] = ["host", "address", "machine"];
 
 /// The value of `nodes`. It dereferences to its entries, which are parsed from the value and never
 /// written back to it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Nodes {
-    /// By key; without those that are not wholly known.
+    /// The nodes by key, without those that are not wholly known.
     pub entries: BTreeMap<String, NodeConfig>,
-    /// Something in them is known only after apply.
+    /// Whether any part of the value is known only after apply.
     pub is_unknown: bool,
-    /// As the user wrote it. A plan must return that form.
+    /// The value as the user wrote it. A plan must return that form.
     value: Value,
 }
 
@@ -127,7 +127,8 @@ impl Nodes {
         if is_same { prior } else { self }.clone()
     }
 
-    /// Whether these partly unknown nodes may turn out to be those of `prior`, in another type.
+    /// Whether these partly unknown nodes may turn out to equal those of `prior`, written with
+    /// another Terraform type.
     pub fn may_be_respelled(&self, prior: &Self) -> bool {
         let (Value::Dynamic(own), Value::Dynamic(stored)) = (&self.value, &prior.value) else {
             return false;
@@ -138,8 +139,8 @@ impl Nodes {
             && self.entries.iter().all(|(key, node)| prior.get(key) == Some(node))
     }
 
-    /// The nodes of `prior` whose machines may be replaced before the provider is asked: their
-    /// identity is known only after that.
+    /// The keys of the nodes of `prior` whose machines Core may replace before it calls the
+    /// provider. Their identity is known only after that replacement.
     pub fn uncertain(&self, prior: &Self) -> Vec<String> {
         uncertain(&prior.value, &self.value)
     }
@@ -200,7 +201,7 @@ fn encode(node: &NodeConfig) -> Value {
     Value::object(members.into_iter().filter(|(_, value)| !value.is_null()))
 }
 
-/// Reads the attribute; what is wrong is reported at its place.
+/// Reads the attribute, and reports each invalid part at its path.
 fn read(value: &Value, diagnostics: &mut Diagnostics) -> Nodes {
     let place = Path::from(NODES);
     let mut nodes = Nodes { value: value.clone(), ..Nodes::default() };
@@ -236,8 +237,9 @@ fn read(value: &Value, diagnostics: &mut Diagnostics) -> Nodes {
     nodes
 }
 
-/// `None` if a member is unknown. All is reported at the node: Core finds the line of an entry of
-/// an attribute, and for anything deeper it points at the whole resource.
+/// Reads one node, or returns `None` if one of its attributes is unknown. Every diagnostic points
+/// at the node: Core finds the line of an entry of an attribute, and for anything deeper it points
+/// at the whole resource.
 fn node(
     key: &str,
     members: &BTreeMap<String, Value>,
@@ -252,7 +254,11 @@ fn node(
             diagnostics.push(
                 Diagnostic::error(
                     format!("Unknown attribute \"{name}\" in node \"{key}\""),
-                    format!("A node supports these attributes: {}.{}", member_names(), near(name)),
+                    format!(
+                        "A node supports these attributes: {}.{}",
+                        member_names(),
+                        did_you_mean(name)
+                    ),
                 )
                 .at(place.clone()),
             );
@@ -285,7 +291,7 @@ fn member_names() -> String {
 }
 
 /// Suggests the attribute that was probably meant.
-fn near(name: &str) -> String {
+fn did_you_mean(name: &str) -> String {
     let near = nearest(name, MEMBERS.iter().map(|(known, _)| *known));
     near.map_or_else(String::new, |near| format!(" Did you mean {near}?"))
 }
@@ -341,7 +347,7 @@ fn uncertain(prior: &Value, config: &Value) -> Vec<String> {
     let before = prior.as_map().into_iter().flatten();
     let is_uncertain = |(key, was): &(&String, &Value)| {
         let node = config.get(key);
-        // A node that goes, or leaves its machine: Core may destroy that first.
+        // If a node is removed or moves to another machine, Core may destroy its old machine first.
         let differs_from = |name| node.get(name) != was.get(name);
         let is_destroyed =
             !was.get("machine").is_null() && differs_from("machine") && differs_from("host");

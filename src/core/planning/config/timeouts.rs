@@ -73,7 +73,7 @@ impl Timeouts {
 
     pub fn limit(&self, operation: Operation) -> Duration {
         let default = Duration::from_mins(operation.attribute().1);
-        let configured = self.configured(operation).and_then(positive);
+        let configured = self.configured(operation).and_then(positive_duration);
         configured.unwrap_or(default)
     }
 
@@ -83,7 +83,9 @@ impl Timeouts {
         let mut diagnostics = Diagnostics::new();
         for operation in [Create, Read, Update, Delete] {
             let (name, minutes) = operation.attribute();
-            if let Some(text) = self.configured(operation).filter(|text| positive(text).is_none()) {
+            if let Some(text) =
+                self.configured(operation).filter(|text| positive_duration(text).is_none())
+            {
                 let cause = format!(
                     "\"{text}\" is not a duration such as \"{minutes}m\" or \"90s\".{}",
                     spelling(text)
@@ -95,7 +97,7 @@ impl Timeouts {
     }
 }
 
-fn positive(text: &str) -> Option<Duration> {
+fn positive_duration(text: &str) -> Option<Duration> {
     let limit = milliseconds(text).filter(|limit| *limit > 0);
     limit.map(Duration::from_millis)
 }

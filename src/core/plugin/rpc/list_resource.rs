@@ -38,7 +38,7 @@ pub(super) async fn validate(rpc: &Rpc, request: validation::Request) -> validat
     validation::Response { diagnostics: to_wire::diagnostics(diagnostics) }
 }
 
-/// The events of a listing. Problems come first, because Core stops reading at the limit.
+/// The events of a listing. Diagnostics come first, because Core stops reading at the limit.
 pub(super) async fn list(rpc: &Rpc, request: Request) -> Vec<Event> {
     let (results, diagnostics) =
         results(rpc, &request).await.unwrap_or_else(|diagnostics| (Vec::new(), diagnostics));

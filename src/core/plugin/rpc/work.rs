@@ -39,7 +39,8 @@ impl Work {
 
     /// Asks the provider to stop at its next safe point. Returns the message if that panics.
     pub(crate) fn stop(&self) -> Result<(), String> {
-        catch_unwind(AssertUnwindSafe(|| self.provider.stop())).map_err(|panic| text(&*panic))
+        catch_unwind(AssertUnwindSafe(|| self.provider.stop()))
+            .map_err(|panic| panic_message(&*panic))
     }
 
     /// Like [`Self::stop`], but only if a handler is running. The panic hook has already logged any
@@ -85,7 +86,7 @@ impl Work {
         span.in_scope(|| tracing::debug!(tf_req_duration_ms = elapsed, "RPC finished"));
         let panic = match result {
             Ok(Ok(answer)) => return answer,
-            Ok(Err(panic)) => text(&*panic),
+            Ok(Err(panic)) => panic_message(&*panic),
             // A task is cancelled only when the runtime shuts down.
             Err(error) => error.to_string(),
         };
@@ -99,7 +100,7 @@ impl Work {
     }
 }
 
-fn text(panic: &(dyn std::any::Any + Send)) -> String {
+fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
     panic
         .downcast_ref::<String>()
         .cloned()

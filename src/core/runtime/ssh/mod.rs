@@ -55,7 +55,7 @@ impl Logins {
         Self { default, profiles, pins: Mutex::default() }
     }
 
-    /// How to reach a node. A problem points at an attribute of the node.
+    /// How to reach a node. A diagnostic points at an attribute of the node.
     pub fn target(&self, node: &NodeConfig) -> Result<SshTarget, Diagnostic> {
         let mut target = self.settings(node)?.target(node)?;
         Arc::make_mut(&mut target.profile).first_use = self.first_use(node);
@@ -125,7 +125,8 @@ impl Logins {
 }
 
 impl SshConfig {
-    /// It is a protection, so an invalid value of the variable turns it on.
+    /// Whether `read_only` or `ETCD_READ_ONLY` is set. The setting is a protection, so an invalid
+    /// value of the variable turns it on.
     pub fn is_read_only(&self) -> bool {
         self.read_only.cloned().unwrap_or_else(|| {
             let value = env::var_os("ETCD_READ_ONLY").unwrap_or_default();
@@ -142,7 +143,8 @@ pub fn is_missing(identity: &Identity) -> bool {
         Identity::Key { pem: secret, .. } | Identity::Password(secret) => {
             secret.expose().trim().is_empty()
         }
-        // It only signs with the keys of the files.
+        // This identity only signs with the keys that key files select, so it is no credential of
+        // its own.
         Identity::AgentSelection { .. } => true,
     }
 }

@@ -1,6 +1,6 @@
 //! One set of SSH settings, and the target that it gives for a node.
 //!
-//! A value of the node wins over the settings, those over the OpenSSH configuration, and that over
+//! The order of precedence is: a value of the node, these settings, the OpenSSH configuration, and
 //! the default.
 
 mod export;
@@ -23,8 +23,6 @@ use super::{
     openssh::{ConfigFile, HostConfig, Query},
 };
 
-// The attributes of a node at which problems point. `nodes` is dynamic, so no model defines them.
-
 const DEFAULT_USER: &str = "root";
 
 /// The keys that are tried if no credential is configured.
@@ -39,7 +37,7 @@ pub struct Settings {
     login: Login,
     sudo_password: Option<Secret>,
     connect_timeout: Option<Duration>,
-    /// The connect timeout of a command without its flag.
+    /// The connect timeout of a CLI command for which the user has set none.
     command_timeout: Option<Duration>,
     jump_hosts: Vec<JumpHost>,
     proxy_command: Option<String>,
@@ -66,11 +64,11 @@ struct JumpHost {
     login: Login,
 }
 
-/// What precedes a host: the last jump host, and the command that reaches the first hop.
+/// The route to a host: the last jump host, and the command that reaches the first hop.
 type Route = (Option<Bastion>, Option<String>);
 
 impl Settings {
-    /// Reads a block; problems are reported below `path`.
+    /// Reads a block. Diagnostics point below `path`.
     pub(super) fn read(block: &Connection, path: &Path, diagnostics: &mut Diagnostics) -> Self {
         let mut error = |name: AttributeName, summary: &str, detail: String| {
             diagnostics.error(path.clone().member(name), summary, detail);

@@ -30,7 +30,8 @@ impl Checksum {
     }
 }
 
-/// Gives the signer the SHA-256 of a body, if it is known, which it would otherwise compute again.
+/// Passes the SHA-256 of a body, if it is known, to the signer, which would otherwise compute it
+/// again.
 #[derive(Debug)]
 pub(crate) struct SignedAs(Option<String>);
 

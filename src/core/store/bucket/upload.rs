@@ -98,8 +98,8 @@ impl Upload {
             return Ok(());
         };
         // A store that rejects a header may close the connection while the body is being sent.
-        let is_cut = self.id.is_some() && error.kind == ErrorKind::Unreachable;
-        if !error.is_rejection() && !is_cut {
+        let was_disconnected = self.id.is_some() && error.kind == ErrorKind::Unreachable;
+        if !error.is_rejection() && !was_disconnected {
             return Err(error);
         }
         tracing::debug!(%error, "repeating a multipart upload with Content-MD5");
@@ -217,7 +217,8 @@ impl Upload {
         self.bucket.compare(&self.path, sent.as_deref(), confirmed)
     }
 
-    /// Uses a listing, because a writer of backups has no read permission.
+    /// The size of the stored object. It is read from a listing, because a writer of backups has no
+    /// read permission.
     async fn stored_size(&self) -> Result<Option<u64>, Error> {
         let listed = self.bucket.list(&self.path).await?;
         Ok(listed.iter().find(|file| file.path.is_empty()).map(|file| file.size))

@@ -24,7 +24,7 @@ const KEYS_PER_PASS: usize = 800_000;
 
 /// The start of `mvccpb.KeyValue`.
 #[derive(Clone, PartialEq, Message)]
-struct Named {
+struct KeyOnly {
     #[prost(bytes = "vec", tag = "1")]
     key: Vec<u8>,
 }
@@ -73,7 +73,7 @@ fn compact(path: &Path, to: &Path, revision: i64) -> io::Result<(u64, String)> {
         }
         buckets.push((name.as_slice(), bucket));
     }
-    copy.commit(buckets)?.seal()
+    copy.commit(buckets)?.append_checksum()
 }
 
 /// For each record, newest first, whether it is the last change of a key that exists. Deletions at
@@ -90,7 +90,7 @@ fn live_records(database: &Database, revision: i64) -> io::Result<Vec<bool>> {
         let mut index = 0;
         database.visit_backwards(KEYS, |_, record| {
             // etcdutl reports a record that cannot be decoded.
-            if let Ok(Named { key }) = Named::decode(record) {
+            if let Ok(KeyOnly { key }) = KeyOnly::decode(record) {
                 let hash = u128::from_le_bytes(
                     *digest(&SHA256, &key).as_ref().first_chunk().expect("32 bytes"),
                 );

@@ -13,7 +13,7 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use prost::Message;
 
 use super::{
-    bolt::{Appender, Database, Unsealed},
+    bolt::{Appender, Database, WithoutChecksum},
     line::{FORMAT, Line},
     mvcc::{KEYS, LEASES, compacted_revision, record_key, revision_of},
 };
@@ -85,7 +85,7 @@ pub struct Replayed {
 /// Brings the snapshot at `path` to revision `target` with `deltas`, which are concatenated in
 /// order. After an error, the file has no valid checksum or is unchanged. Blocks.
 pub fn replay(path: &Path, deltas: impl BufRead, target: i64) -> Result<Replayed, ReplayError> {
-    let (size, sha256) = replay_reporting(path, deltas, target, |_| {})?.seal()?;
+    let (size, sha256) = replay_reporting(path, deltas, target, |_| {})?.append_checksum()?;
     Ok(Replayed { size, sha256 })
 }
 
@@ -95,7 +95,7 @@ pub(super) fn replay_reporting(
     mut deltas: impl BufRead,
     target: i64,
     report: impl Fn(i64),
-) -> Result<Unsealed, ReplayError> {
+) -> Result<WithoutChecksum, ReplayError> {
     let mut replay = Replay::open(path, target)?;
     let mut timeline = None;
     while let Some(line) = replay.read(&mut deltas)? {
@@ -120,7 +120,7 @@ struct Replay {
     leases: BTreeMap<Vec<u8>, Vec<u8>>,
     /// The IDs of the leases that the snapshot lacks.
     granted: BTreeSet<i64>,
-    /// The keys that are attached to one of those.
+    /// The keys that are attached to a lease in `granted`, with its ID.
     attached: BTreeMap<Vec<u8>, i64>,
     target: i64,
     revision: i64,
@@ -231,12 +231,12 @@ impl Replay {
         }
     }
 
-    fn finish(mut self) -> Result<Unsealed, ReplayError> {
+    fn finish(mut self) -> Result<WithoutChecksum, ReplayError> {
         if self.revision < self.target {
             return Err(ReplayError::Missing(self.revision + 1));
         }
-        // A new leader spreads the expiries of its leases (`Promote` in `lessor.go`), so ended ones
-        // would delay the others.
+        // A new leader spreads the expiries of its leases (`Promote` in `lessor.go`), so leases
+        // that have ended would delay the expiry of the others.
         let in_use = self.attached.into_values().collect();
         for id in self.granted.difference(&in_use) {
             self.leases.remove(id.to_be_bytes().as_slice());

@@ -43,7 +43,7 @@ impl Database {
             settings.insert(b"authEnabled".to_vec(), vec![0]);
             changed.push((b"auth".as_slice(), Appender::of(&mut self, settings)?));
         }
-        if changed.is_empty() { Ok(()) } else { self.commit(changed)?.seal().map(drop) }
+        if changed.is_empty() { Ok(()) } else { self.commit(changed)?.append_checksum().map(drop) }
     }
 
     /// Puts `rules` into a snapshot, if they [replace](Rules::replace) its own.
@@ -61,6 +61,6 @@ impl Database {
                 Appender::of(&mut self, content.map_err(io::Error::other)?)?,
             ));
         }
-        self.commit(changed)?.seal().map(drop)
+        self.commit(changed)?.append_checksum().map(drop)
     }
 }

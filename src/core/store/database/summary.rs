@@ -1,4 +1,4 @@
-//! What tells two copies of a cluster's data apart.
+//! The facts that distinguish two copies of a cluster's data.
 
 use std::{io, ops::ControlFlow};
 
@@ -13,7 +13,7 @@ pub struct Summary {
     pub revision: i64,
     /// The last raft entry that was applied. Unlike the revision, a change of users raises it.
     pub raft_index: u64,
-    /// Without the space that etcd has preallocated.
+    /// The size without the space that etcd has preallocated.
     pub size_bytes: u64,
     /// The sorted peer URLs of the voters.
     pub voters: Vec<String>,

@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// How long the store may send nothing.
-const SILENCE: Duration = Duration::from_secs(30);
+const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The temporary permission to read one object. It must never be printed.
 #[derive(Clone)]
@@ -41,7 +41,7 @@ fn broken(error: reqwest::Error) -> Error {
 impl Download {
     /// Sends the request.
     pub async fn start(link: &Link) -> Result<Self, Error> {
-        let client = web::client(SILENCE, link.ca_pem.as_deref());
+        let client = web::client(READ_TIMEOUT, link.ca_pem.as_deref());
         let client = client.map_err(|error| unavailable(chain(&error)))?;
         let response = client.get(&link.url).send().await.map_err(broken)?;
         match response.status() {
@@ -51,7 +51,8 @@ impl Download {
     }
 
     /// Passes the decrypted and decompressed content to `sink`, on a thread that may block, until
-    /// `sink` returns `false`. The error is [`ErrorKind::Damaged`] only if the object itself is corrupt.
+    /// `sink` returns `false`. The error is [`ErrorKind::Damaged`] only if the object itself is
+    /// corrupt.
     pub async fn decrypt(
         self,
         key: FileKey,

@@ -159,7 +159,8 @@ fn storage_rules() -> Vec<Alert> {
     ]
 }
 
-/// The gauges of a timer stay when an apply disables it.
+/// A clause that excludes the schedules whose `timer` is disabled. The gauges of a timer remain
+/// when an apply disables it.
 fn unless_disabled(timer: &str) -> String {
     format!("unless on (cluster, schedule) etcd_backup_timer_enabled{{timer=\"{timer}\"}} == 0")
 }

@@ -59,7 +59,7 @@ impl Catalogue {
     }
 
     /// When each history started: at its marker or its oldest snapshot, whichever is earlier.
-    pub(super) fn starts(&self) -> BTreeMap<ClusterIdentity<'_>, i64> {
+    pub(super) fn start_times(&self) -> BTreeMap<ClusterIdentity<'_>, i64> {
         let markers = self.files.iter().filter_map(|file| {
             Some((
                 ClusterIdentity::of_marker(&file.path)?,
@@ -79,22 +79,24 @@ impl Catalogue {
     pub fn incarnation(&self, id: &str) -> u32 {
         let writes = self.last_writes();
         let written = writes.keys().map(|history| ClusterIdentity::parse(history));
-        let histories = self.starts().into_keys().chain(written).filter(|history| history.id == id);
+        let histories =
+            self.start_times().into_keys().chain(written).filter(|history| history.id == id);
         histories.map(|history| history.incarnation).max().unwrap_or(1)
     }
 
-    /// Each history with each time at which a choice or its alternatives may consider it ended.
-    pub(super) fn cut_offs(&self, lineage: &Lineage) -> BTreeSet<(String, i64)> {
-        let others = self.ids().into_iter().flat_map(|id| self.ends(&Lineage::latest_of(id)));
-        let whole = self.starts().into_keys().map(|history| (history, i64::MAX));
-        let all = self.ends(lineage).into_iter().chain(others).chain(whole);
+    /// Pairs each history with every end time that a choice or one of its alternatives may apply to
+    /// it.
+    pub(super) fn possible_end_times(&self, lineage: &Lineage) -> BTreeSet<(String, i64)> {
+        let others = self.ids().into_iter().flat_map(|id| self.end_times(&Lineage::latest_of(id)));
+        let whole = self.start_times().into_keys().map(|history| (history, i64::MAX));
+        let all = self.end_times(lineage).into_iter().chain(others).chain(whole);
         all.map(|(history, end_s)| (history.to_string(), end_s)).collect()
     }
 
     /// The histories of a lineage, latest first, each with the time at which the next one started.
-    /// What it has from then on was written by a superseded cluster.
-    pub(super) fn ends(&self, lineage: &Lineage) -> Vec<(ClusterIdentity<'_>, i64)> {
-        let starts = self.starts();
+    /// Any later backup of a history was written by a superseded cluster.
+    pub(super) fn end_times(&self, lineage: &Lineage) -> Vec<(ClusterIdentity<'_>, i64)> {
+        let starts = self.start_times();
         let mut histories = Vec::new();
         let mut end_s = i64::MAX;
         let kept = starts.keys().copied().filter(|history| !self.is_abandoned(*history, lineage));

@@ -22,7 +22,7 @@ impl Catalogue {
                 history.id
             ));
         }
-        let ends = self.ends(&Lineage::latest_of(history.id));
+        let ends = self.end_times(&Lineage::latest_of(history.id));
         let latest_incarnation = ends.first().map_or(1, |(latest, _)| latest.incarnation);
         if history.incarnation < latest_incarnation {
             sentences.push(format!(
@@ -43,7 +43,8 @@ impl Catalogue {
         let from = |other: &Choice| {
             format!("{}: from = \"{}\"", time(other.at_s()), other.source(RecoveryTarget::Latest))
         };
-        if let Some(latest) = current.any(RecoveryTarget::Latest).ok().filter(is_later) {
+        if let Some(latest) = current.choose_from_all(RecoveryTarget::Latest).ok().filter(is_later)
+        {
             // After a restore, the latest point lacks the writes that followed this one.
             let end = self.starting_at(&[choice.snapshot.clone()].into(), RecoveryTarget::Latest);
             let end = end.ok().filter(|end| is_later(end) && end.at_s() < latest.at_s());
@@ -78,7 +79,7 @@ impl Catalogue {
                     .to_owned(),
             );
         }
-        let stale = self.stale().into_iter().rfind(|name| name.history() == history);
+        let stale = self.stale_snapshots().into_iter().rfind(|name| name.history() == history);
         sentences.extend(stale.map(|name| {
             format!(
                 "{} does not count as the latest, because it was taken without quorum and another \
@@ -90,7 +91,8 @@ impl Catalogue {
             .ids()
             .into_iter()
             .filter(|id| *id != history.id && lineage.ids().all(|own| own != *id));
-        let latest = |id| self.of(&Lineage::latest_of(id)).any(RecoveryTarget::Latest).ok();
+        let latest =
+            |id| self.of(&Lineage::latest_of(id)).choose_from_all(RecoveryTarget::Latest).ok();
         let unrelated = unrelated.filter_map(latest).max_by_key(Choice::at_s);
         sentences.extend(unrelated.map(|other| {
             format!("Another cluster with this name has backups until {}.", from(&other))

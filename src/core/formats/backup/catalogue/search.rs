@@ -39,7 +39,7 @@ impl Search<'_> {
 }
 
 impl Catalogue {
-    /// What a search returns.
+    /// Chooses the snapshot and the deltas that a search asks for.
     pub fn find(&self, search: &Search<'_>) -> Result<Choice, Unavailable> {
         match (search.snapshot.clone(), search.target) {
             (None, target) => self.choose(search.lineage, target.unwrap_or(RecoveryTarget::Latest)),
@@ -48,7 +48,7 @@ impl Catalogue {
         }
     }
 
-    /// Whether the skipped deltas cannot change that.
+    /// Whether the result of [`Self::find`] is final, because the skipped deltas cannot change it.
     pub fn is_conclusive(&self, search: &Search<'_>) -> bool {
         let is_latest = search.snapshot.is_none() && search.target == Some(RecoveryTarget::Latest);
         match self.find(search) {
@@ -67,7 +67,7 @@ impl Catalogue {
     }
 
     /// The path after which the listing of the deltas may continue, when a page has ended at
-    /// `path`. `None` if it needs the next page.
+    /// `path`. `None` if the search needs the next page.
     pub fn skip_deltas(&self, search: &Search<'_>, margin_s: i64, path: &str) -> Option<String> {
         let (series, name) = path.split_once('/')?;
         let (history, schedule) = series.split_once('-')?;
@@ -77,7 +77,7 @@ impl Catalogue {
         match ahead.map(|span| span.start() - margin_s).min() {
             Some(start_s) if start_s <= at_s => None,
             Some(start_s) => Some(format!("{series}/{}", hour_prefix(start_s))),
-            // It sorts after every name.
+            // `~` sorts after every name.
             None => Some(format!("{series}/~")),
         }
     }
@@ -98,9 +98,10 @@ impl Catalogue {
             bases.retain(|name| name.schedule == schedule);
         }
         let taken: BTreeSet<i64> = bases.iter().map(|name| name.taken_s).collect();
-        let cut_offs = self.cut_offs(search.lineage).into_iter();
-        let mut ends: Vec<i64> =
-            cut_offs.filter_map(|(other, end_s)| (other == history).then_some(end_s)).collect();
+        let possible_end_times = self.possible_end_times(search.lineage).into_iter();
+        let mut ends: Vec<i64> = possible_end_times
+            .filter_map(|(other, end_s)| (other == history).then_some(end_s))
+            .collect();
         if let Some(RecoveryTarget::Time(at_s)) = search.target {
             ends.push(at_s);
         }

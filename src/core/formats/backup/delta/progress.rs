@@ -22,7 +22,7 @@ pub struct Progress {
     /// The number of consecutive runs whose snapshot did not start a chain.
     #[serde(default)]
     pub failed_starts: u32,
-    /// When the last of them ended, in Unix milliseconds.
+    /// When the last of those runs ended, in Unix milliseconds.
     #[serde(default)]
     pub failed_start_ms: i64,
 }

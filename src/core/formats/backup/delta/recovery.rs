@@ -52,7 +52,7 @@ pub struct Recovery {
     pub revision: i64,
     /// The last known time before `revision` was written, in Unix seconds.
     pub written_after_s: Option<i64>,
-    /// The first known time after it was written.
+    /// The first known time after `revision` was written.
     pub written_by_s: i64,
     /// The recovery point that was chosen for a time, or the newest one. `None` for a revision.
     pub point_s: Option<i64>,
@@ -217,7 +217,7 @@ impl Recovery {
         }
     }
 
-    /// The writes that it does not return, as the subject of a sentence.
+    /// The writes that this recovery does not restore, as the subject of a sentence.
     pub fn lost_writes(&self, target: RecoveryTarget) -> String {
         match (target, self.point_s) {
             (RecoveryTarget::Time(at_s), Some(point_s)) if at_s > point_s => format!(

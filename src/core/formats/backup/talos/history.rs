@@ -28,21 +28,21 @@ const EMPTY: &str = "empty";
 /// A new cluster is not expected to pass this index before its first backup.
 const ESTABLISHED_INDEX: u64 = 100_000;
 
-/// How a cluster began.
+/// How a cluster was bootstrapped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Birth {
+pub enum BootstrapMode {
     Empty,
     Recovered,
 }
 
-/// What a voter reports.
+/// The Raft position and the member list that a voter reports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Position {
     pub term: u64,
     pub index: u64,
     pub members: BTreeSet<u64>,
     /// The first member, if it is still listed. Records omit it.
-    pub founder: Option<(u64, Birth)>,
+    pub first_member: Option<(u64, BootstrapMode)>,
 }
 
 impl Position {
@@ -54,10 +54,11 @@ impl Position {
     /// Whether this is a later state of the same cluster.
     pub fn continues(&self, earlier: &Self) -> bool {
         let has_advanced = self.term >= earlier.term && self.index >= earlier.index;
-        let is_refounded = self.founder.is_some_and(|(id, _)| !earlier.members.contains(&id));
+        let has_new_first_member =
+            self.first_member.is_some_and(|(id, _)| !earlier.members.contains(&id));
         let is_plausible =
             earlier.index >= ESTABLISHED_INDEX || earlier.members.is_subset(&self.members);
-        self.shares_members(earlier) || (has_advanced && is_plausible && !is_refounded)
+        self.shares_members(earlier) || (has_advanced && is_plausible && !has_new_first_member)
     }
 
     /// The path of its record, relative to the cluster's folder.
@@ -82,12 +83,13 @@ impl Record {
         let term = term.parse().ok()?;
         let index = index.parse().ok()?;
         let position =
-            Position { term, index, members: members.collect::<Option<_>>()?, founder: None };
+            Position { term, index, members: members.collect::<Option<_>>()?, first_member: None };
         Some(Self { history: history.to_owned(), at_ms: at_ms.parse().ok()?, position })
     }
 
-    /// Unlike the time, the index does not depend on the clock of the host that wrote it.
-    fn age(&self) -> impl Ord + use<> {
+    /// The sort key that puts the latest record first. The index outranks the time, because it does
+    /// not depend on the clock of the host that wrote the record.
+    fn latest_first(&self) -> impl Ord + use<> {
         Reverse((split(&self.history).1, self.position.index, self.at_ms))
     }
 }
@@ -96,7 +98,7 @@ impl Record {
 pub(in crate::backup) fn outdated_records(files: &[Listed], history: &str) -> Vec<String> {
     let records = files.iter().filter_map(|file| Some((Record::parse(&file.path)?, &file.path)));
     let mut own: Vec<_> = records.filter(|(record, _)| record.history == history).collect();
-    own.sort_by_key(|(record, _)| record.age());
+    own.sort_by_key(|(record, _)| record.latest_first());
     own.into_iter().skip(1).map(|(_, path)| path.clone()).collect()
 }
 
@@ -111,7 +113,7 @@ fn split(history: &str) -> (&str, u32) {
     id.split_once(EMPTY).map_or((id, incarnation), |(id, number)| (id, number.parse().unwrap_or(1)))
 }
 
-/// What a folder has of one Talos cluster.
+/// The position records and the histories that a folder has of one Talos cluster.
 #[derive(Debug)]
 pub struct Histories<'a> {
     id: &'a str,
@@ -125,8 +127,8 @@ pub struct Histories<'a> {
 pub struct Selection {
     pub history: String,
     /// The control planes that belong to another etcd cluster.
-    pub dissenters: Vec<Address>,
-    /// Whether it is not known to have the data of the latest backups.
+    pub other_cluster_nodes: Vec<Address>,
+    /// Whether the selected etcd cluster may lack the data of the latest backups.
     is_disputed: bool,
 }
 
@@ -134,7 +136,7 @@ impl<'a> Histories<'a> {
     pub fn read(id: &'a str, files: &[Listed]) -> Self {
         let records = files.iter().filter_map(|file| Record::parse(&file.path));
         let mut records: Vec<_> = records.filter(|one| split(&one.history).0 == id).collect();
-        records.sort_by_key(Record::age);
+        records.sort_by_key(Record::latest_first);
         let names =
             files.iter().filter_map(|file| Some(BackupName::parse(&file.path)?.0.cluster_id));
         Self { id, records, with_backups: names.filter(|name| split(name).0 == id).collect() }
@@ -149,14 +151,15 @@ impl<'a> Histories<'a> {
         same.or_else(|| self.records.first().filter(|latest| position.continues(&latest.position)))
     }
 
-    /// If the voters disagree, the first backup may be of the wrong ones.
+    /// The history that `position` continues, or else a new one. If the voters disagree, the first
+    /// backup may be of the wrong voters, so a new history is then marked as empty.
     fn history_of(&self, position: &Position, is_unanimous: bool) -> String {
         if let Some(record) = self.continued_by(position) {
             return record.history.clone();
         }
         let known = self.records.iter().map(|record| &record.history).chain(&self.with_backups);
         let number = known.map(|history| split(history).1).max().unwrap_or(0).saturating_add(1);
-        let is_recovered = matches!(position.founder, Some((_, Birth::Recovered)));
+        let is_recovered = matches!(position.first_member, Some((_, BootstrapMode::Recovered)));
         if is_unanimous && (number == 1 || is_recovered) {
             ClusterIdentity { id: self.id, incarnation: number }.to_string()
         } else {
@@ -170,23 +173,24 @@ impl<'a> Histories<'a> {
             let agrees =
                 |other: &Position| own.members == other.members || own.shares_members(other);
             let others = voters.iter().filter(|(_, other)| !agrees(other));
-            let dissenters: Vec<_> = others.map(|(address, _)| (*address).clone()).collect();
-            let history = self.history_of(own, dissenters.is_empty());
+            let other_cluster_nodes: Vec<_> =
+                others.map(|(address, _)| (*address).clone()).collect();
+            let history = self.history_of(own, other_cluster_nodes.is_empty());
             let is_empty = |history| emptied_cluster(history).is_some();
             let is_disputed = self.with_backups.iter().any(|other| {
                 let supersedes = !is_empty(other) && split(other).1 > split(&history).1;
                 supersedes || (is_empty(&history) && *other != history)
             });
-            Selection { history, dissenters, is_disputed }
+            Selection { history, other_cluster_nodes, is_disputed }
         });
-        selections.min_by_key(|one| (one.is_disputed, one.dissenters.len()))
+        selections.min_by_key(|one| (one.is_disputed, one.other_cluster_nodes.len()))
     }
 }
 
 impl Selection {
-    /// What a backup has to report.
+    /// The warnings that a backup has to report.
     pub fn warnings(&self) -> Vec<String> {
-        let dissenters = self.dissenters.iter().map(|address| {
+        let other_cluster_nodes = self.other_cluster_nodes.iter().map(|address| {
             format!("Control plane {address} lists other etcd members, and was not backed up.")
         });
         let dispute = self.is_disputed.then(|| {
@@ -197,7 +201,7 @@ impl Selection {
                 self.history
             )
         });
-        dissenters.chain(dispute).collect()
+        other_cluster_nodes.chain(dispute).collect()
     }
 }
 

@@ -8,7 +8,7 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde::{Deserialize, Serialize};
 
 pub(super) use self::history::outdated_records;
-pub use self::history::{Birth, Histories, Position, Selection, emptied_cluster};
+pub use self::history::{BootstrapMode, Histories, Position, Selection, emptied_cluster};
 use crate::{digest::sha256, endpoint::Endpoint, name::Name, pki::pem, text};
 
 /// The lifetime of a backup host's certificate.
@@ -51,12 +51,13 @@ impl fmt::Display for Address {
     }
 }
 
-/// The ID in the names of a cluster's backups. Its CA would not do, because that can be rotated.
+/// The ID in the names of a cluster's backups. It is derived from the name and not from the CA,
+/// because the CA can be rotated.
 pub fn id(cluster: &Name) -> String {
     sha256(format!("talos {cluster}").as_bytes())[..16].to_owned()
 }
 
-/// The first PEM block whose label ends like this. Talos also encodes PEM in base64.
+/// The first PEM block whose label ends with `label`. Talos also encodes PEM in base64.
 pub fn der(given: &str, label: &str) -> Option<Vec<u8>> {
     let decoded = BASE64_STANDARD.decode(text::word(given).split_whitespace().collect::<String>());
     let text = text::normalize_pem(&decoded.map_or_else(|_| given.to_owned(), text::decode));

@@ -4,7 +4,7 @@ fn config(host: &str) -> NodeConfig {
     NodeConfig { host: host.to_owned(), ..NodeConfig::default() }
 }
 
-/// The attribute paths and summaries of the problems of two nodes, after modifying the first.
+/// The attribute paths and summaries of the diagnostics of two nodes, after modifying the first.
 fn check(change: impl Fn(&mut NodeConfig)) -> Vec<String> {
     let mut first = config("10.0.1.11");
     change(&mut first);

@@ -116,7 +116,7 @@ impl Pages {
     }
 
     /// Switches to a new root.
-    pub(super) fn commit(mut self, root: u64) -> io::Result<Unsealed> {
+    pub(super) fn commit(mut self, root: u64) -> io::Result<WithoutChecksum> {
         for (at, value) in
             [(ROOT_AT, root), (FREE_LIST_AT, NO_FREE_LIST), (PAGE_COUNT_AT, self.count)]
         {
@@ -129,21 +129,21 @@ impl Pages {
         }
         let size = self.offset(self.count);
         self.file.set_len(size)?;
-        Ok(Unsealed { file: self.file, size })
+        Ok(WithoutChecksum { file: self.file, size })
     }
 }
 
 /// A complete database, without the checksum that a snapshot ends in.
 #[must_use = "etcdutl rejects a snapshot without its checksum"]
-pub(crate) struct Unsealed {
+pub(crate) struct WithoutChecksum {
     file: File,
     size: u64,
 }
 
-impl Unsealed {
+impl WithoutChecksum {
     /// Appends the checksum. Returns the size without it, and the checksum in hex. The file is not
     /// synced, because an interrupted restore stages it again.
-    pub(crate) fn seal(self) -> io::Result<(u64, String)> {
+    pub(crate) fn append_checksum(self) -> io::Result<(u64, String)> {
         let Self { mut file, size } = self;
         let mut hash = Context::new(&SHA256);
         let mut chunk = vec![0; 256 << 10];

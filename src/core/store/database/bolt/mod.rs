@@ -9,6 +9,6 @@ mod page;
 mod properties;
 mod tree;
 
-pub(super) use file::Unsealed;
+pub(super) use file::WithoutChecksum;
 pub(super) use tree::Appender;
 pub use tree::Database;

@@ -102,7 +102,10 @@ fn appended_keys_are_read_back() {
             keys.push(&mut database, key, value).expect("a later key");
         }
         let changed = [(b"key".as_slice(), keys)];
-        database.commit(changed).and_then(super::Unsealed::seal).expect("a writable file");
+        database
+            .commit(changed)
+            .and_then(super::WithoutChecksum::append_checksum)
+            .expect("a writable file");
         let database = Database::open(file.path()).expect("a database");
         assert_eq!(database.read(b"key").expect("a bucket"), pairs);
     });
@@ -165,7 +168,7 @@ fn a_snapshot_for_manual_use_is_rewritten_only_to_clear_an_alarm() {
     alarms.push(&mut database, b"NOSPACE".to_vec(), Vec::new()).expect("a key");
     database
         .commit([(b"alarm".as_slice(), alarms)])
-        .and_then(super::Unsealed::seal)
+        .and_then(super::WithoutChecksum::append_checksum)
         .expect("a writable file");
     open().prepare_for_manual_use(false).expect("a writable file");
     assert!(open().read(b"alarm").expect("a bucket").is_empty());

@@ -11,7 +11,7 @@ use super::{
 /// follows.
 const BUCKET_HEADER_BYTES: usize = 16;
 
-/// Stops at a cycle. No real tree is nearly as deep.
+/// The depth limit, which stops the traversal of a cycle. No real tree is nearly as deep.
 const MAX_DEPTH: usize = 32;
 
 /// A snapshot, or the database of a member.
@@ -130,7 +130,7 @@ impl Database {
     pub(crate) fn commit<'a>(
         mut self,
         changed: impl IntoIterator<Item = (&'a [u8], Appender)>,
-    ) -> io::Result<super::Unsealed> {
+    ) -> io::Result<super::WithoutChecksum> {
         for (bucket, appender) in changed {
             let position = self.position(bucket)?;
             let root = appender.finish(&mut self.pages)?;
@@ -174,7 +174,7 @@ impl Appender {
         Self { levels: vec![Node { is_leaf: true, elements: Vec::new() }] }
     }
 
-    /// A whole bucket.
+    /// An appender that holds the whole content of a bucket.
     pub(crate) fn of(
         database: &mut Database,
         content: BTreeMap<Vec<u8>, Vec<u8>>,

@@ -8,9 +8,9 @@ const BOOTSTRAPPED: u64 = 1;
 const RECOVERED: u64 = 99;
 
 fn at(index: u64, members: &[u64]) -> Position {
-    let founders = [(BOOTSTRAPPED, Birth::Empty), (RECOVERED, Birth::Recovered)];
-    let founder = founders.into_iter().find(|(id, _)| members.contains(id));
-    Position { term: 2, index, members: members.iter().copied().collect(), founder }
+    let founders = [(BOOTSTRAPPED, BootstrapMode::Empty), (RECOVERED, BootstrapMode::Recovered)];
+    let first_member = founders.into_iter().find(|(id, _)| members.contains(id));
+    Position { term: 2, index, members: members.iter().copied().collect(), first_member }
 }
 
 #[derive(Default)]
@@ -26,7 +26,8 @@ impl Folder {
         let addresses = [1, 2, 3].map(|port| Address { host: "cp".to_owned(), port });
         let voters: Vec<_> = addresses.iter().zip(voters).collect();
         let found = Histories::read("a", &self.files).select(&voters).expect("a voter");
-        let chosen = voters.iter().find(|(address, _)| !found.dissenters.contains(address));
+        let chosen =
+            voters.iter().find(|(address, _)| !found.other_cluster_nodes.contains(address));
         let (cluster_id, schedule) = (found.history.clone(), "s".to_owned());
         let name = BackupName { taken_s: self.now_s, cluster_id, schedule };
         let record = chosen.expect("a voter").1.path(&found.history, self.now_s * 1000);
@@ -86,8 +87,8 @@ fn a_control_plane_with_its_own_cluster_never_displaces_the_others() {
     let mut folder = Folder::default();
     folder.back_up(&[at(900, &[BOOTSTRAPPED, 2, 3])]);
     assert_eq!(folder.back_up(&[at(5, &[BOOTSTRAPPED])]).history, "aempty2");
-    for founder in [BOOTSTRAPPED, RECOVERED] {
-        let found = folder.back_up(&[at(9, &[founder]), at(950, &[2, 3])]);
+    for first_member in [BOOTSTRAPPED, RECOVERED] {
+        let found = folder.back_up(&[at(9, &[first_member]), at(950, &[2, 3])]);
         assert_eq!((&*found.history, found.warnings().len()), ("a", 1));
         assert_eq!(folder.latest().as_deref(), Some("a"));
     }
