@@ -25,7 +25,7 @@ use crate::{
         state::{
             cluster::ClusterState,
             inputs::{
-                manifest::{Manifest, Noted},
+                manifest::{Manifest, NotedFields},
                 membership::{Standing, standing},
             },
         },
@@ -224,10 +224,10 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: InitialState) -> HostFacts {
     certificates.insert(desired.issuer.root_path(), root);
     let existing = phase == InitialState::Existing;
     let manifest = {
-        let noted = Noted {
+        let noted = NotedFields {
             started_with: fingerprint(desired, key, node),
             bootstrapped: existing,
-            ..Noted::default()
+            ..NotedFields::default()
         };
         Manifest::new(desired, key, &noted)
     };

@@ -69,7 +69,7 @@ fn broken_rule(evidence: Evidence<'_>, step: &Step) -> Option<&'static str> {
         Step::RestartTogether { .. } => availability::restart_all(evidence),
         Step::MoveLeader { to: node, .. }
         | Step::KeepSnapshot { node, .. }
-        | Step::ChangeFormat { node, .. } => availability::rely_on(evidence, node),
+        | Step::ChangeFormat { node, .. } => availability::require_healthy(evidence, node),
 
         Step::RemoveMember { node, member_id, why: Removal::Corrupt } => {
             data::remove_corrupt(evidence, node, *member_id)
@@ -90,7 +90,7 @@ fn broken_rule(evidence: Evidence<'_>, step: &Step) -> Option<&'static str> {
 
         Step::StartMembers { nodes } => data::start(evidence, nodes),
         Step::Compact { node } if desired.change.operation.is_some() => {
-            availability::rely_on(evidence, node)
+            availability::require_healthy(evidence, node)
         }
         Step::Compact { node } => data::compact(evidence, node),
         Step::Disarm { node } => data::disarm(evidence, node),

@@ -40,7 +40,8 @@ pub enum Question {
     Registration,
 }
 
-/// The results of the questions, and of other probes that only clusters need. `None` was not asked.
+/// The results of the questions, and of other probes that only clusters need. `None` means that the
+/// question was not asked.
 #[derive(Clone, Debug, Default)]
 pub struct Answers {
     /// The members' user and the files that `auth-token` names, if either changes.
@@ -59,7 +60,7 @@ pub struct Answers {
     pub is_root_new: bool,
     /// The backup to restore, and its manifest if known.
     pub backup: Option<(String, Option<backup::Manifest>)>,
-    /// That backup is only the latest one so far, and the apply chooses again.
+    /// The backup to restore is only the latest one so far, and the apply selects again.
     pub is_backup_moving: bool,
     /// The users and roles that were saved beside that backup are unusable.
     pub lacks_saved_rules: bool,

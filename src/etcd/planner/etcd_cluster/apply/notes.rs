@@ -8,7 +8,7 @@ use crate::{
         render::files::{InitialState, fingerprint},
         spec::restore::Restored,
         state::inputs::{
-            manifest::{Manifest, Noted},
+            manifest::{Manifest, NotedFields},
             origin::Origin,
         },
     },
@@ -40,8 +40,9 @@ pub enum Note {
 /// The latest record on each host, limited to the fields that steps change.
 #[derive(Clone, Debug, Default)]
 pub struct Notes {
-    noted: BTreeMap<NodeKey, Noted>,
-    /// No member can join then, so one that starts has its own data.
+    noted: BTreeMap<NodeKey, NotedFields>,
+    /// No healthy member has returned the member list. No member can join then, so one that starts
+    /// has its own data.
     lacks_member_list: bool,
 }
 
@@ -80,7 +81,8 @@ impl Notes {
             }
             Note::Bootstrapped => noted.bootstrapped = true,
             Note::Restored(restored) => {
-                // Not earlier: if the member never forces a new cluster, the others are not lost.
+                // The incarnation rises only once the recovery is done: if the member never forces
+                // a new cluster, the others are not lost.
                 if restored.is_forced_cluster()
                     && restored.is_done
                     && noted.restored.as_ref() != Some(&restored)

@@ -1,4 +1,5 @@
-//! Ends an update in the manifests: records its configuration for an import, and closes its notes.
+//! Updates the manifests after an update: stores its configuration for an import, and clears the
+//! records of completed joins.
 
 use crate::{
     etcd_cluster::{change::Desired, state::inputs::manifest::Manifest},

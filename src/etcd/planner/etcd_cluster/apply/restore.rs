@@ -14,14 +14,15 @@ use crate::{
 /// When a host builds its member's data from the snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Build {
-    /// While the cluster still serves, which shortens the outage.
+    /// The host builds the data while the cluster still serves, which shortens the outage.
     BeforeShutdown,
-    /// Its directories do not exist yet, or belong to another user.
+    /// The host waits for the shutdown, because the member's directories do not exist yet or belong
+    /// to another user.
     AfterShutdown,
     /// The cluster is new, so there is no data to replace.
     New,
-    /// The same, but an interrupted restore has left only the WAL. Since a reboot, systemd keeps
-    /// retrying the unit, which must be stopped first.
+    /// The cluster is new, but an interrupted restore has left only the WAL. Since a reboot,
+    /// systemd keeps retrying the unit, which must be stopped first.
     NewAfterStop,
 }
 
@@ -55,8 +56,8 @@ impl<'a> NodeRestore<'a> {
                 (false, false) if needs_stop => Build::NewAfterStop,
                 (false, _) => Build::New,
             };
-            // A build verifies the checksum, so one host can inspect the database for all that
-            // build in time.
+            // A build verifies the checksum, so one host can inspect the database for all hosts
+            // that build before the shutdown.
             let inspects = index == 0 || !has_checksum || build == Build::AfterShutdown;
             Self { key, build, inspects, changes_user }
         };
@@ -68,7 +69,7 @@ impl<'a> NodeRestore<'a> {
 /// have, or else those that are saved beside the backup.
 ///
 /// # Errors
-/// The saved ones are needed, and have a `fault` that the plan did not announce.
+/// The saved users and roles are needed, and have a `fault` that the plan did not announce.
 pub fn restored_rules(
     desired: &Desired,
     is_resumed: bool,

@@ -21,12 +21,12 @@ pub enum Route {
     Own(NodeKey),
     /// A member of the cluster that is being migrated.
     Old(OldPeer),
-    /// From a node's host to the client URL of a member that is leaving.
+    /// A member that is leaving, reached at its client URL from a node's host.
     Former(NodeKey, String),
 }
 
 impl Route {
-    /// For a change that concerns the node `key`: to the leader, or else to any healthy member.
+    /// Routes a change that concerns the node `key` to the leader, or else to any healthy member.
     pub fn of(desired: &Desired, observed: &Observed, key: &NodeKey) -> Result<Self, Diagnostic> {
         let own = healthy_peer(desired, observed, key);
         match old_peer(observed).filter(|old| old.leads || own.is_err()) {
@@ -48,7 +48,7 @@ pub struct Handover {
 }
 
 impl Handover {
-    /// From an old member of a migration to a new one.
+    /// The handover from an old member of a migration to a new one.
     pub fn from_old(desired: &Desired, observed: &Observed, id: u64) -> Result<Self, Diagnostic> {
         let mut healthy = desired.nodes.keys().filter(|key| observed.is_healthy(key));
         let found = healthy.find_map(|key| Some((key.clone(), observed.member(key)?.member_id)));
@@ -57,14 +57,14 @@ impl Handover {
         Ok(Self { leader: leader.map(Route::Old).collect(), successor, route: Route::Own(key) })
     }
 
-    /// From a new member of an abandoned migration to an old one.
+    /// The handover from a new member of an abandoned migration to an old one.
     pub fn to_old(observed: &Observed, key: &NodeKey) -> Result<Self, Diagnostic> {
         let old = old_peer(observed).ok_or_else(|| no_healthy_member("old"))?;
         let leader = observed.leads(key).then(|| Route::Own(key.clone())).into_iter().collect();
         Ok(Self { leader, successor: old.member_id, route: Route::Old(old) })
     }
 
-    /// From the member of a node that is removed or has moved.
+    /// The handover from the member of a node that is removed or has moved.
     pub fn from_former(
         desired: &Desired,
         observed: &Observed,
@@ -74,7 +74,8 @@ impl Handover {
         let via = healthy_peer(desired, observed, key)?;
         let (successor, leader) =
             observed.member(via).map_or((0, 0), |etcd| (etcd.member_id, etcd.leader_id));
-        // A node that has moved twice has two former members, and only the leader accepts.
+        // A node that has moved twice has two former members, and only the leader accepts the
+        // transfer.
         let former = desired.change.former.iter().filter(|old| old.key == *key && leader == id);
         let leader = former.map(|old| Route::Former(via.clone(), old.client_url.clone())).collect();
         Ok(Self { leader, successor, route: Route::of(desired, observed, key)? })

@@ -151,7 +151,7 @@ impl Run {
         let rest = rest.filter(|plan| !plan.steps.is_empty());
         let mut plan = match rest {
             Some(rest) => rest,
-            None if desired.is_leaving_its_ca() => plan_without_ca(desired, observed),
+            None if desired.has_outgoing_issuer() => plan_without_ca(desired, observed),
             None => plan(desired, observed),
         };
         if self.is_creation() {
@@ -174,7 +174,7 @@ impl Run {
         let is_granted = !self.has_compacted
             && announced.is_some_and(|consent| consent.grant(&Disruption::Compact).is_some());
         let mut observed = observed.clone();
-        for etcd in observed.answers_mut() {
+        for etcd in observed.responses_mut() {
             etcd.has_history &= is_granted;
         }
         observed
@@ -247,8 +247,8 @@ impl Run {
                 && tolerance < promised
                 && observed.is_healthy(node)
             {
-                // Blocked and not refused, so that the apply waits for a host that is unreachable
-                // only briefly.
+                // The step is blocked and not refused, so that the apply waits for a host that is
+                // unreachable only briefly.
                 let reason = Blocker::LessToleranceThanAnnounced {
                     announced: Box::new(step.with_tolerance(promised)),
                     status: status(&ClusterState::new(desired, observed)),
@@ -459,7 +459,7 @@ mod tests {
         let desired = desired(3);
         let mut facts = observed(&desired);
         stop(&mut facts, "3");
-        for etcd in facts.answers_mut().filter(|etcd| etcd.reachable) {
+        for etcd in facts.responses_mut().filter(|etcd| etcd.reachable) {
             etcd.alarms = vec![(etcd.member_id, Alarm::NoSpace)];
             (etcd.database_size_bytes, etcd.database_used_bytes) = (2040 << 20, 2040 << 20);
             etcd.has_history = true;

@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// File name suffix of a bundle with two root certificates.
-pub(crate) const BOTH: &str = "-roots.crt";
+pub(crate) const OVERLAP_BUNDLE_SUFFIX: &str = "-roots.crt";
 
 /// The two CAs that a cluster trusts during a rotation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,7 +29,7 @@ impl Overlap {
     pub fn path(&self) -> String {
         let former = &self.former.name;
         let next = &self.next.name;
-        format!("{}/{former}-{next}{BOTH}", names::TLS)
+        format!("{}/{former}-{next}{OVERLAP_BUNDLE_SUFFIX}", names::TLS)
     }
 
     /// The bundle, built from both roots in PEM. Clusters on one host that make the same rotation
@@ -50,5 +50,5 @@ pub struct QuorumExceptions {
     pub without: BTreeSet<NodeKey>,
     /// The members cannot form a quorum with their current certificates, so all reachable members
     /// restart at once.
-    pub is_together: bool,
+    pub is_full_restart: bool,
 }

@@ -38,7 +38,8 @@ use crate::{
 pub struct Desired {
     /// What is configured. Its fields are also reachable through `Deref`.
     pub spec: Spec,
-    /// A creation has only a predecessor. Empty for a cluster that is only inspected.
+    /// In a creation, only `predecessor` is set. The change is empty for a cluster that is only
+    /// inspected.
     pub change: Change,
 }
 
@@ -95,9 +96,9 @@ pub struct Change {
 /// What the state knows about a lost cluster. It is empty without a state.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Predecessor {
-    /// It selects the data and the users to restore, in the plan and in every step.
+    /// The lineage selects the data and the users to restore, in the plan and in every step.
     pub lineage: Lineage,
-    /// The hosts that it has lost.
+    /// The hosts of the lost cluster.
     pub hosts: Vec<String>,
     /// The peer URLs of its members.
     pub peer_urls: Vec<String>,
@@ -118,7 +119,7 @@ impl DerefMut for Desired {
 }
 
 impl Desired {
-    /// Validates a configuration. Returns `None` if `problems` has an error afterwards.
+    /// Validates a configuration. Returns `None` if `diagnostics` has an error afterwards.
     pub fn read(
         config: &Config,
         issuer: Issuer,
@@ -138,7 +139,8 @@ impl Desired {
         copy
     }
 
-    /// Takes over what the plan of a restore leaves unknown, or has pinned to the next backup.
+    /// Copies the incarnation and `restored_from` from `before`. The plan of a restore leaves them
+    /// unknown, or has pinned them to the next backup.
     pub(crate) fn with_lineage_of(mut self, before: &Self) -> Self {
         self.incarnation = before.incarnation;
         self.restored_from.clone_from(&before.restored_from);
@@ -190,7 +192,7 @@ impl Desired {
     }
 
     /// Whether this change replaces the cluster's data with a backup.
-    pub(crate) fn gets_backup(&self) -> bool {
+    pub(crate) fn restores_backup(&self) -> bool {
         let restore = self.restore.as_ref();
         restore.is_some_and(|restore| {
             restore.trigger.is_some()
@@ -202,11 +204,11 @@ impl Desired {
     /// Whether a CA rotation cannot restart the members one at a time.
     pub(crate) fn restarts_together(&self) -> bool {
         let exceptions = self.change.exceptions.as_ref();
-        exceptions.is_some_and(|exceptions| exceptions.is_together)
+        exceptions.is_some_and(|exceptions| exceptions.is_full_restart)
     }
 
     /// Whether the issuer is being rotated out, and must no longer be contacted.
-    pub(crate) fn is_leaving_its_ca(&self) -> bool {
+    pub(crate) fn has_outgoing_issuer(&self) -> bool {
         let overlap = self.change.overlap.as_ref();
         overlap.is_some_and(|overlap| overlap.former == self.issuer)
     }
@@ -214,6 +216,6 @@ impl Desired {
     /// Whether certificates are being reissued from the next CA, while members are configured to
     /// trust both.
     pub(crate) fn is_reissuing(&self) -> bool {
-        self.change.overlap.is_some() && !self.is_leaving_its_ca()
+        self.change.overlap.is_some() && !self.has_outgoing_issuer()
     }
 }

@@ -1,4 +1,4 @@
-//! Chooses the copy to recover from, and says how well that choice is founded.
+//! Chooses the copy to recover from, and reports how certain that choice is.
 
 use std::cmp::Ordering;
 
@@ -11,7 +11,7 @@ use super::{
 use crate::{
     etcd_cluster::{
         spec::restore::DiskSource,
-        state::{cluster::ClusterState, hosts::unmanaged::orphaned},
+        state::{cluster::ClusterState, hosts::unmanaged::nodes_with_orphaned_data},
     },
     name::NodeKey,
 };
@@ -27,21 +27,22 @@ pub struct Advice {
 }
 
 impl Advice {
-    /// `buckets` adds to what the hosts have reported.
+    /// `buckets` lists backups in addition to those that the hosts have reported.
     pub(crate) fn of(state: &ClusterState<'_>, buckets: &[BucketCopy]) -> Self {
         let copies = Copies::of(state, buckets);
         let instructions = instructions(state, &copies);
         Self { copies, instructions }
     }
 
-    /// As the cause and the hint of a diagnostic.
+    /// Renders the advice as the cause and the hint of a diagnostic.
     pub(crate) fn texts(&self) -> (String, String) {
         let list = format!("These copies of the data are known:\n{}", self.copies.lines());
         let ssh = |host: &str| format!("ssh {}", crate::config::shell::quote(host));
         (list, route::render(&self.instructions, "tofu", &ssh))
     }
 
-    /// For a terminal. `cli` is `tofu` or `terraform`, and `ssh` returns the login for a host.
+    /// Renders the advice for a terminal. `cli` is `tofu` or `terraform`, and `ssh` returns the
+    /// login for a host.
     pub fn render(&self, cli: &str, ssh: &dyn Fn(&str) -> String) -> String {
         let copies = match self.copies.lines() {
             none if none.is_empty() => "  none".to_owned(),
@@ -80,7 +81,7 @@ fn instructions(state: &ClusterState<'_>, copies: &Copies) -> Vec<Instruction> {
             unreachable.join(", ")
         )));
     }
-    if !orphaned(state).is_empty() {
+    if !nodes_with_orphaned_data(state).is_empty() {
         all.push(Note(
             "An unverified directory has survived a reinstallation of its host. Only its member \
              list shows which cluster it belongs to."
@@ -92,17 +93,17 @@ fn instructions(state: &ClusterState<'_>, copies: &Copies) -> Vec<Instruction> {
 }
 
 /// The candidate with the highest rank. Among equals, it is the first.
-fn best(copies: &Copies, is_candidate: impl Fn(&DataCopy) -> bool) -> Option<&DataCopy> {
+fn best_copy(copies: &Copies, is_candidate: impl Fn(&DataCopy) -> bool) -> Option<&DataCopy> {
     let candidates = copies.all.iter().rev().filter(|copy| is_candidate(copy));
     candidates.max_by_key(|copy| copies.rank(copy))
 }
 
 fn recovery(state: &ClusterState<'_>, copies: &Copies) -> Vec<Instruction> {
-    let on_host = best(copies, |copy| {
+    let on_host = best_copy(copies, |copy| {
         matches!(copy.place, Place::Member(_) | Place::Directory { is_own: true, .. })
             && copy.revision.known().is_some()
     });
-    let backup = best(copies, |copy| matches!(copy.place, Place::Bucket(_)));
+    let backup = best_copy(copies, |copy| matches!(copy.place, Place::Bucket(_)));
     let is_unread = |copy: &DataCopy| {
         copy.database.is_none() && matches!(copy.place, Place::Member(_) | Place::Directory { .. })
     };
@@ -115,7 +116,7 @@ fn recovery(state: &ClusterState<'_>, copies: &Copies) -> Vec<Instruction> {
     }
     let from = |copy: &DataCopy| route::from(state, copies, copy);
     match (on_host, backup) {
-        (Some(host), Some(backup)) if is_undecided(copies, host, backup) => {
+        (Some(host), Some(backup)) if needs_backup_revision(copies, host, backup) => {
             let Place::Bucket(bucket) = &backup.place else { return from(host) };
             let revision = host.revision.known().unwrap_or_default();
             let mut all = vec![
@@ -128,7 +129,7 @@ fn recovery(state: &ClusterState<'_>, copies: &Copies) -> Vec<Instruction> {
                 Note(format!(
                     "If that revision is higher than {revision}, in incarnation {}, or a later \
                      incarnation has backups, restore the backup:",
-                    copies.reach(host).0
+                    copies.position(host).0
                 )),
             ];
             all.extend(from(backup));
@@ -137,7 +138,7 @@ fn recovery(state: &ClusterState<'_>, copies: &Copies) -> Vec<Instruction> {
             all
         }
         (None, None) => {
-            let deleted = best(copies, |copy| {
+            let deleted = best_copy(copies, |copy| {
                 matches!(copy.place, Place::SetAside { is_own: true, .. })
                     && copy.revision.known().is_some()
             });
@@ -172,12 +173,12 @@ fn recovery(state: &ClusterState<'_>, copies: &Copies) -> Vec<Instruction> {
 }
 
 /// Whether only the backup's revision could tell which is newer.
-fn is_undecided(copies: &Copies, host: &DataCopy, backup: &DataCopy) -> bool {
-    backup.revision.known().is_none() && copies.reach(host).0 == copies.reach(backup).0
+fn needs_backup_revision(copies: &Copies, host: &DataCopy, backup: &DataCopy) -> bool {
+    backup.revision.known().is_none() && copies.position(host).0 == copies.position(backup).0
 }
 
 fn verdict(state: &ClusterState<'_>, copies: &Copies, chosen: &DataCopy) -> String {
-    let others: Vec<&DataCopy> = rivals(copies, chosen)
+    let others: Vec<&DataCopy> = competing_copies(copies, chosen)
         .filter(|other| !matches!(other.place, Place::SetAside { .. }))
         .collect();
     let reason = if chosen.revision.known().is_none() {
@@ -185,9 +186,9 @@ fn verdict(state: &ClusterState<'_>, copies: &Copies, chosen: &DataCopy) -> Stri
          check it with the command below before you start."
     } else if others.is_empty() {
         "It is the only current copy that can be read."
-    } else if others.iter().all(|other| chosen.proven_over(other) == Some(Ordering::Greater)) {
+    } else if others.iter().all(|other| chosen.proven_order(other) == Some(Ordering::Greater)) {
         "It is newer than every other current copy that can be read."
-    } else if others.iter().all(|other| chosen.proven_over(other).is_some()) {
+    } else if others.iter().all(|other| chosen.proven_order(other).is_some()) {
         "No other current copy that can be read is newer."
     } else {
         "No current copy has a higher known revision. That proves no order, because \"or later\" \
@@ -196,10 +197,10 @@ fn verdict(state: &ClusterState<'_>, copies: &Copies, chosen: &DataCopy) -> Stri
     let mut sentences = vec![format!("Recover from {}. {reason}", chosen.label)];
     sentences.extend(uncompared_backups(state, copies));
     sentences.extend(caveat(copies, chosen));
-    let moved = best(copies, |copy| {
+    let moved = best_copy(copies, |copy| {
         matches!(copy.place, Place::SetAside { is_own: true, .. })
             && copy.revision.known().is_some()
-            && copies.reach(copy) > copies.reach(chosen)
+            && copies.position(copy) > copies.position(chosen)
     });
     if let Some(moved) = moved
         && let Some(key) = moved.node()
@@ -214,7 +215,8 @@ fn verdict(state: &ClusterState<'_>, copies: &Copies, chosen: &DataCopy) -> Stri
     sentences.join(" ")
 }
 
-/// Admits it if the list has no backup, because none exists or no bucket could be asked.
+/// A sentence that reports that no backup was compared, if the list has none. Either no backup
+/// exists, or no bucket could be queried.
 pub(crate) fn uncompared_backups(state: &ClusterState<'_>, copies: &Copies) -> Option<String> {
     let has_backup = copies.all.iter().any(|copy| matches!(copy.place, Place::Bucket(_)));
     let command = recover_command(&state.desired.name, None);
@@ -230,14 +232,17 @@ fn with_caveat(copies: &Copies, copy: &DataCopy) -> String {
 }
 
 /// The other copies that could have writes of this cluster. An unreachable host is reported anyway.
-fn rivals<'a>(copies: &'a Copies, chosen: &'a DataCopy) -> impl Iterator<Item = &'a DataCopy> {
+fn competing_copies<'a>(
+    copies: &'a Copies,
+    chosen: &'a DataCopy,
+) -> impl Iterator<Item = &'a DataCopy> {
     copies.all.iter().filter(move |other| {
         *other != chosen
             && !matches!(other.place, Place::Unreachable(_) | Place::SetAside { is_own: false, .. })
     })
 }
 
-/// What speaks against a copy by itself.
+/// The risk of recovering from a copy, regardless of the other copies.
 fn caveat(copies: &Copies, chosen: &DataCopy) -> Option<String> {
     match (&chosen.place, chosen.incarnation) {
         (Place::Directory { is_own: false, .. } | Place::SetAside { is_own: false, .. }, _) => {
@@ -259,16 +264,21 @@ fn caveat(copies: &Copies, chosen: &DataCopy) -> Option<String> {
     }
 }
 
-/// The summary and the detail of a warning about a recovery from `chosen`, unless that is proven to
-/// have everything.
-pub(crate) fn doubts(copies: &Copies, chosen: &DataCopy) -> Option<(&'static str, String)> {
+/// The summary and the detail of a warning about a recovery from `chosen`, unless that copy is
+/// proven to have all writes.
+pub(crate) fn recovery_warning(
+    copies: &Copies,
+    chosen: &DataCopy,
+) -> Option<(&'static str, String)> {
     let mut newer = Vec::new();
     let mut higher = Vec::new();
     let mut unordered = Vec::new();
-    for other in rivals(copies, chosen).filter(|other| chosen.proven_over(other).is_none()) {
+    for other in
+        competing_copies(copies, chosen).filter(|other| chosen.proven_order(other).is_none())
+    {
         let is_higher =
-            other.revision.known().is_some() && copies.reach(other) > copies.reach(chosen);
-        if other.proven_over(chosen) == Some(Ordering::Greater) {
+            other.revision.known().is_some() && copies.position(other) > copies.position(chosen);
+        if other.proven_order(chosen) == Some(Ordering::Greater) {
             newer.push(other);
         } else if is_higher {
             higher.push(other);

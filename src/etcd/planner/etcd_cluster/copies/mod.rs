@@ -1,5 +1,5 @@
-//! Where is the newest data? The one list of a cluster's copies, which the plans of recoveries and
-//! `doctor` read (ADR 49).
+//! Lists the copies of a cluster's data, to find the newest one. The plans of recoveries and
+//! `doctor` all read this list (ADR 49).
 //!
 //! Host 1 has been down for a week, and returns after the other two were lost. It has the only
 //! member, so a forced new cluster from it looks right, but last night's backup has a week of
@@ -32,7 +32,7 @@ use formats::{
 };
 
 pub use advice::Advice;
-pub(crate) use advice::{doubts, uncompared_backups};
+pub(crate) use advice::{recovery_warning, uncompared_backups};
 pub(crate) use disk::replaces_old_directories;
 pub use disk::{find_database, has_unmanaged_data, old_directories};
 pub use route::{Instruction, recover_command};
@@ -46,12 +46,12 @@ use crate::{
     observation::facts::{DatabaseFact, HostFacts},
 };
 
-/// How far a copy reaches.
+/// The latest revision that a copy is known to contain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Revision {
     Exact(i64),
     AtLeast(i64),
-    /// With the reason.
+    /// The revision could not be determined, for the given reason.
     Unknown(String),
 }
 
@@ -113,7 +113,7 @@ pub struct DataCopy {
 impl DataCopy {
     /// Whether it has writes that `other` lacks (`Greater`), or all of them (`Equal`). `None` if
     /// neither is proven.
-    pub(crate) fn proven_over(&self, other: &Self) -> Option<Ordering> {
+    pub(crate) fn proven_order(&self, other: &Self) -> Option<Ordering> {
         let order = match (self.incarnation?.cmp(&other.incarnation?), &other.revision) {
             (Ordering::Equal, Revision::Exact(revision)) => self.revision.known()?.cmp(revision),
             (Ordering::Equal, _) => return None,
@@ -148,7 +148,7 @@ impl fmt::Display for DataCopy {
 /// All known copies of a cluster's data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Copies {
-    /// By node, and then the backups.
+    /// The copies on the hosts, ordered by node, followed by the backups.
     pub all: Vec<DataCopy>,
     /// The incarnation that the state and the hosts know.
     pub(crate) current: u32,
@@ -164,7 +164,7 @@ pub fn are_needed(state: &ClusterState<'_>) -> bool {
 }
 
 impl Copies {
-    /// `buckets` adds to what the hosts have reported.
+    /// `buckets` lists backups in addition to those that the hosts have reported.
     pub(crate) fn of(state: &ClusterState<'_>, buckets: &[BucketCopy]) -> Self {
         let mut all: Vec<DataCopy> = state.nodes().flat_map(|key| on_host(state, key)).collect();
         let reported = state.hosts().flat_map(|host| &host.copies).flat_map(|fact| &fact.buckets);
@@ -186,21 +186,21 @@ impl Copies {
     pub(crate) fn rank(&self, copy: &DataCopy) -> impl Ord + use<> {
         let raft_index = copy.database.as_ref().map(|database| database.raft_index);
         let is_member = matches!(copy.place, Place::Member(_));
-        (self.reach(copy), raft_index, is_member)
+        (self.position(copy), raft_index, is_member)
     }
 
-    /// The part of the rank that shows in the list.
-    pub(crate) fn reach(&self, copy: &DataCopy) -> (u32, Option<i64>) {
+    /// The incarnation and the revision of a copy: the part of its rank that the list shows.
+    pub(crate) fn position(&self, copy: &DataCopy) -> (u32, Option<i64>) {
         (copy.incarnation.unwrap_or(self.current), copy.revision.known())
     }
 
-    /// One indented line for each, which the CLI does not wrap.
+    /// One indented line for each copy, which the CLI does not wrap.
     pub(crate) fn lines(&self) -> String {
         self.all.iter().map(|copy| printable(&format!("  {copy}"))).collect::<Vec<_>>().join("\n")
     }
 }
 
-/// The text may come from a host.
+/// Replaces control characters, because the text may come from a host.
 fn printable(text: &str) -> String {
     text.replace(char::is_control, " ")
 }
@@ -230,7 +230,7 @@ fn on_host(state: &ClusterState<'_>, key: &NodeKey) -> Vec<DataCopy> {
             label: format!(
                 "{} on {label}, moved aside{}",
                 database.path,
-                note_members(database, is_own)
+                members_suffix(database, is_own)
             ),
             incarnation: None,
             revision: lower_bound(Some(database)),
@@ -260,7 +260,7 @@ fn in_data_directory(
     let Some(manifest) = manifest else {
         let is_own =
             host.owner.is_none() && database.is_some_and(|fact| has_own_members(state, fact));
-        let members = database.map(|fact| note_members(fact, is_own)).unwrap_or_default();
+        let members = database.map(|fact| members_suffix(fact, is_own)).unwrap_or_default();
         copy.place = Place::Directory { key: key.clone(), is_own };
         copy.label = format!("{path} on {node}, unverified{members}");
         return copy;
@@ -295,7 +295,8 @@ fn lower_bound(database: Option<&DatabaseFact>) -> Revision {
     }
 }
 
-/// Whether its voters are the nodes of the state, or without a state the configured ones.
+/// Whether the voters in `database` are the nodes of the state, or without a state the configured
+/// ones.
 fn has_own_members(state: &ClusterState<'_>, database: &DatabaseFact) -> bool {
     let desired = state.desired;
     let expected: BTreeSet<String> = match &desired.change.predecessor {
@@ -305,7 +306,7 @@ fn has_own_members(state: &ClusterState<'_>, database: &DatabaseFact) -> bool {
     database.voters.iter().cloned().collect::<BTreeSet<_>>() == expected
 }
 
-fn note_members(database: &DatabaseFact, is_own: bool) -> String {
+fn members_suffix(database: &DatabaseFact, is_own: bool) -> String {
     match &database.voters[..] {
         [] => String::new(),
         _ if is_own => ", with this cluster's members".to_owned(),

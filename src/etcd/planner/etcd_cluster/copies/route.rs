@@ -10,13 +10,13 @@ use crate::{
     etcd_cluster::{
         names,
         spec::restore::DiskSource,
-        state::{cluster::ClusterState, hosts::unmanaged::orphaned},
+        state::{cluster::ClusterState, hosts::unmanaged::nodes_with_orphaned_data},
     },
     lifecycle::{leave, on_hosts::OnHosts as _},
     name::{Name, NodeKey},
 };
 
-/// One part of an advice.
+/// One part of the recovery instructions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Instruction {
     /// A paragraph. The steps after it are numbered from 1.
@@ -36,7 +36,7 @@ pub enum Instruction {
 
 use Instruction::{Apply, Block, Note, OnHost, Run, Step};
 
-/// What can be pasted is indented, so that the CLI does not wrap it.
+/// Renders the instructions. Commands and blocks are indented, so that the CLI does not wrap them.
 pub(super) fn render(all: &[Instruction], cli: &str, ssh: &dyn Fn(&str) -> String) -> String {
     let mut lines = Vec::new();
     let mut number = 0;
@@ -85,21 +85,21 @@ pub fn recover_command(cluster: impl std::fmt::Display, s3: Option<&S3>) -> Stri
     command
 }
 
-/// Stands for the schedule's `ca_certificate`.
+/// The placeholder file name for the schedule's `ca_certificate`.
 const BUCKET_CA_FILE: &str = "bucket-ca.pem";
 
 fn unusual_path_style(s3: &S3) -> Option<&'static str> {
     (s3.path_style != s3.endpoint.is_some()).then_some(if s3.path_style { "true" } else { "false" })
 }
 
-/// For a cluster whose majority still has its data.
+/// The instructions for a cluster in which a majority of the members still have their data.
 pub(super) fn restart(state: &ClusterState<'_>, members: &[&NodeKey]) -> Vec<Instruction> {
     let mut all = vec![Note(format!(
         "{} of {} members have their data, which is a quorum. No recovery is needed.",
         members.len(),
         state.desired.nodes.len()
     ))];
-    all.extend(orphaned(state).into_iter().flat_map(|key| discard(state, key)));
+    all.extend(nodes_with_orphaned_data(state).into_iter().flat_map(|key| discard(state, key)));
     all.push(Apply);
     all.push(Step(format!(
         "If a member does not start because its data is damaged, stop its unit, move the contents \
@@ -112,7 +112,7 @@ pub(super) fn restart(state: &ClusterState<'_>, members: &[&NodeKey]) -> Vec<Ins
 /// The steps for one of the `copies`.
 pub(super) fn from(state: &ClusterState<'_>, copies: &Copies, copy: &DataCopy) -> Vec<Instruction> {
     let mut all = match &copy.place {
-        Place::Member(key) => force(state, copies, key, copy),
+        Place::Member(key) => force_new_cluster(state, copies, key, copy),
         Place::Bucket(bucket) => restore(state, copies, "latest", Some(bucket)),
         Place::Directory { key, .. } | Place::SetAside { key, .. } => {
             let revision = copy.database.as_ref().map(|database| database.revision);
@@ -133,21 +133,21 @@ pub(super) fn from(state: &ClusterState<'_>, copies: &Copies, copy: &DataCopy) -
     all
 }
 
-fn force(
+fn force_new_cluster(
     state: &ClusterState<'_>,
     copies: &Copies,
     source: &NodeKey,
     copy: &DataCopy,
 ) -> Vec<Instruction> {
-    // They would count as members that may return.
-    let is_in_the_way = |other: &&DataCopy| match &other.place {
+    // These copies must be moved aside, or their nodes would count as members that may return.
+    let must_move_aside = |other: &&DataCopy| match &other.place {
         Place::Member(_) => {
             other.revision.known().is_none() || other.incarnation < copy.incarnation
         }
-        Place::Directory { key, .. } => orphaned(state).contains(&key),
+        Place::Directory { key, .. } => nodes_with_orphaned_data(state).contains(&key),
         _ => false,
     };
-    let others = copies.all.iter().filter(is_in_the_way).filter_map(DataCopy::node);
+    let others = copies.all.iter().filter(must_move_aside).filter_map(DataCopy::node);
     let mut all: Vec<Instruction> = others.flat_map(|key| discard(state, key)).collect();
     let lost = unreachable(state);
     all.extend(new_hosts(&lost));
@@ -224,7 +224,7 @@ fn restore(
 fn discard(state: &ClusterState<'_>, key: &NodeKey) -> [Instruction; 2] {
     let desired = state.desired;
     let owner = names::owner(&desired.name);
-    let command = if orphaned(state).contains(&key) {
+    let command = if nodes_with_orphaned_data(state).contains(&key) {
         Run(leave::unless_managed(&owner, &desired.paths(key).move_aside_command()))
     } else {
         let command = leave::command(&owner, &desired.id, state.as_observed(key));
@@ -302,7 +302,7 @@ fn block(
     [Step(step + ":"), Block(lines)]
 }
 
-/// As `tofu fmt` writes them.
+/// Aligns the arguments as `tofu fmt` does.
 fn aligned(indent: &str, arguments: &[(&str, String)]) -> Vec<String> {
     let width = arguments.iter().map(|(name, _)| name.len()).max().unwrap_or_default();
     arguments.iter().map(|(name, value)| format!("{indent}{name:width$} = {value}")).collect()

@@ -119,12 +119,12 @@ fn needs_root_role(view: &View<Desired>, state: &ClusterState<'_>, plan: &Plan) 
     }
     // The planner leaves out steps that are not permitted, so forecast as if they were.
     let mut permitted = view.clone();
-    for etcd in permitted.observed.answers_mut() {
+    for etcd in permitted.observed.responses_mut() {
         etcd.permission = CheckResult::Passed;
     }
     let needs_role = |step: &Step| match step {
         Step::PromoteLearner { node, .. } => !matches!(state.standing(node), Standing::Voter(_)),
-        // One that becomes due only after a repair must not block that repair.
+        // A defragmentation that becomes due only after a repair must not block that repair.
         Step::Defragment { node, .. } => {
             view.desired.change.operation.is_some() || relief(state, node).is_some()
         }

@@ -17,13 +17,13 @@ use crate::{
         change::{Desired, nodes::joining},
         findings::Findings,
         names,
-        phases::members::reconnect::stranded,
+        phases::members::reconnect::disconnected_members,
         render::files::{InitialState, files, fingerprint},
         spec::restore::Restored,
         state::{
             cluster::ClusterState,
             inputs::{
-                manifest::{Manifest, Noted},
+                manifest::{Manifest, NotedFields},
                 membership::{Standing, standing, unknown_members},
                 versions::running,
             },
@@ -45,7 +45,7 @@ use crate::{
 const ANY_LEADER: u64 = u64::MAX;
 
 /// The facts of the refresh, without those that a plan must not depend on.
-pub(crate) fn as_planned(view: &View<Desired>) -> Observed {
+pub(crate) fn forecast_facts(view: &View<Desired>) -> Observed {
     let change = &view.desired.change;
     let mut observed = if change.former_issuer.is_some() || change.was_kept {
         // The apply queries members as a client of the configured CA.
@@ -66,8 +66,8 @@ pub(crate) fn as_planned(view: &View<Desired>) -> Observed {
 
 /// The nodes that a stage brings to its configuration. Without a CA, those are the ones with valid
 /// certificates.
-pub(crate) fn reached_by<'a>(stage: &'a Desired, observed: &Observed) -> Vec<&'a NodeKey> {
-    if stage.is_leaving_its_ca() {
+pub(crate) fn converging_nodes<'a>(stage: &'a Desired, observed: &Observed) -> Vec<&'a NodeKey> {
+    if stage.has_outgoing_issuer() {
         return Findings::without_ca(&ClusterState::new(stage, observed)).nodes().collect();
     }
     stage.nodes.keys().filter(|key| observed.host(key).is_some()).collect()
@@ -88,7 +88,7 @@ pub(crate) fn rejected(stage: &Desired, observed: &Observed) -> Observed {
 
 /// The same facts, if the members of `nodes` were healthy voters and former members had left.
 pub(crate) fn serving(stage: &Desired, observed: &Observed, nodes: &[&NodeKey]) -> Observed {
-    let entries = entries(stage, observed, nodes);
+    let entries = member_entries(stage, observed, nodes);
     let listed = entries.iter().map(|(_, entry)| entry);
     let members: Vec<MemberFact> =
         listed.chain(unknown_members(stage, observed)).cloned().collect();
@@ -112,7 +112,7 @@ pub(crate) fn converged(stage: &Desired, observed: &Observed, nodes: &[&NodeKey]
         if let Some(Fact::Known(host)) = expected.hosts.get_mut(*key) {
             write_files(stage, key, host);
             start_member(stage, key, host);
-            mark_certificates(stage, key, host, stage.is_leaving_its_ca());
+            mark_certificates(stage, key, host, stage.has_outgoing_issuer());
         }
     }
     expected
@@ -133,7 +133,7 @@ pub(crate) fn reconnected(stage: &Desired, observed: &Observed) -> Option<Observ
         !is_listed && is_replaced != with_data.contains(&key)
     });
     let has_quorum = Quorum::of(with_data.len() + former.len()).is_met_by(with_data.len());
-    if stranded(&cluster).is_empty() || !is_inferable || !has_quorum {
+    if disconnected_members(&cluster).is_empty() || !is_inferable || !has_quorum {
         return None;
     }
     let mut expected = converged(stage, observed, &with_data);
@@ -157,9 +157,9 @@ pub(crate) fn reconnected(stage: &Desired, observed: &Observed) -> Option<Observ
     Some(expected)
 }
 
-/// The nodes' entries in the member list. An ID that is not known yet is made up, and no step shows
-/// it.
-fn entries<'a>(
+/// The nodes' entries in the member list. An ID that is not known yet gets a placeholder, which no
+/// step shows.
+fn member_entries<'a>(
     stage: &'a Desired,
     observed: &Observed,
     voters: &[&NodeKey],
@@ -249,12 +249,12 @@ fn start_member(stage: &Desired, key: &NodeKey, host: &mut HostFacts) {
         is_done: true,
         ..Restored::begin(Some(restore), restore.from.clone(), 0)
     });
-    let noted = Noted {
+    let noted = NotedFields {
         started_with: fingerprint(stage, key, &stage.nodes[key]),
         restart_trigger: stage.restart_trigger.clone(),
         bootstrapped: true,
         restored,
-        ..Noted::default()
+        ..NotedFields::default()
     };
     host.owner = Some(OwnerFact {
         id: stage.id.clone(),

@@ -6,14 +6,16 @@ use crate::{
     etcd_cluster::{
         blocker::Blocker,
         change::Desired,
-        forecast::projection::{as_planned, converged, reached_by, reconnected, rejected, serving},
+        forecast::projection::{
+            converged, converging_nodes, forecast_facts, reconnected, rejected, serving,
+        },
         phases::{
             draft::Ca,
             guards::detect_split_brain::before_full_restart,
             members::remove_members::growth,
             plan::{plan_with, stages},
             transitions::{
-                rotate_ca::may_hide_members,
+                rotate_ca::may_have_unobserved_members,
                 stage::{Halt, Next, Progress, Task},
             },
         },
@@ -101,12 +103,12 @@ impl StageWalks {
                     expected
                 }
                 None => {
-                    let refreshed = as_planned(view);
+                    let refreshed = forecast_facts(view);
                     forecast.walk_first(&stage, &refreshed);
                     refreshed
                 }
             };
-            let expected = converged(&stage, &facts, &reached_by(&stage, &facts));
+            let expected = converged(&stage, &facts, &converging_nodes(&stage, &facts));
             reached = Some((stage, expected));
         }
     }
@@ -144,8 +146,8 @@ impl StageWalks {
             }
         } else {
             self.walk(stage, facts);
-            // The table stops at a removal while there is no member list. The reconnection brings
-            // it back.
+            // The table stops at a removal while there is no member list. The member list is
+            // available again after the reconnection.
             if let [Blocker::UnsafeRemoval { .. }] = self.blocked[..]
                 && let Some(expected) = reconnected(stage, facts)
             {
@@ -153,9 +155,9 @@ impl StageWalks {
                 self.walk(stage, &expected);
             }
         }
-        if may_hide_members(&ClusterState::new(stage, facts)) {
-            self.blocked.retain(holds_with_hidden_members);
-            let all = serving(stage, facts, &reached_by(stage, facts));
+        if may_have_unobserved_members(&ClusterState::new(stage, facts)) {
+            self.blocked.retain(applies_with_unobserved_members);
+            let all = serving(stage, facts, &converging_nodes(stage, facts));
             self.add_missing(stage, &all, |step| matches!(step, Step::RestartMember { .. }));
         }
     }
@@ -198,7 +200,7 @@ impl StageWalks {
 }
 
 /// Whether a blocker also stops an apply that finds more healthy members than the refresh did.
-fn holds_with_hidden_members(blocker: &Blocker) -> bool {
+fn applies_with_unobserved_members(blocker: &Blocker) -> bool {
     matches!(
         blocker,
         Blocker::SplitBrain(_)

@@ -62,7 +62,7 @@ pub(super) fn restart_all(evidence: Evidence<'_>) -> Option<&'static str> {
     if Quorum::of(evidence.desired.nodes.len()).is_met_by(serving) {
         return Some("a quorum is serving clients");
     }
-    (serving > 0 && !exceptions.is_together).then_some("a member is serving clients")
+    (serving > 0 && !exceptions.is_full_restart).then_some("a member is serving clients")
 }
 
 /// Several members may stop at once if they have lost their addresses, and none serves.
@@ -79,7 +79,7 @@ pub(super) fn reconnect(evidence: Evidence<'_>, nodes: &[NodeKey]) -> Option<&'s
 }
 
 /// A member must have quorum to lead, to provide a snapshot or to change the storage version.
-pub(super) fn rely_on(evidence: Evidence<'_>, node: &NodeKey) -> Option<&'static str> {
+pub(super) fn require_healthy(evidence: Evidence<'_>, node: &NodeKey) -> Option<&'static str> {
     let is_healthy = evidence.observed.member(node).is_some_and(has_quorum);
     (!is_healthy).then_some("the member that it relies on is not known to be healthy")
 }

@@ -46,7 +46,7 @@ pub(super) fn remove_corrupt(
         observed.member(node).is_some_and(|etcd| etcd.member_id == id && etcd.data_hash.is_some());
     let is_wiped = observed.host(node).is_some() && !observed.has_data(desired, node);
     let is_justified = evidence.has_corrupt_alarm()
-        && agreeing_quorum(evidence).is_some_and(|sound| !sound.contains(&id))
+        && agreeing_quorum(evidence).is_some_and(|agreeing| !agreeing.contains(&id))
         && evidence.entry(id).is_some_and(|member| member.is_learner || is_compared || is_wiped);
     (!is_justified).then_some("the members' hashes do not justify it")
 }
@@ -54,7 +54,7 @@ pub(super) fn remove_corrupt(
 /// Writes may resume only when every listed member has the same data.
 pub(super) fn disarm_corrupt(evidence: Evidence<'_>) -> Option<&'static str> {
     let all_agree =
-        agreeing_quorum(evidence).is_some_and(|sound| sound.len() == evidence.listed().len());
+        agreeing_quorum(evidence).is_some_and(|agreeing| agreeing.len() == evidence.listed().len());
     (!evidence.has_corrupt_alarm() || !all_agree).then_some("the members' hashes do not justify it")
 }
 

@@ -335,7 +335,7 @@ fn an_outage_needs_a_rotation_and_must_be_stated() {
     let rotating = |skipped: &str| {
         desired(3).with(|next| {
             next.change.exceptions =
-                Some(QuorumExceptions { without: [key(skipped)].into(), is_together: false });
+                Some(QuorumExceptions { without: [key(skipped)].into(), is_full_restart: false });
         })
     };
     let outage = restart().with_tolerance(None);
@@ -353,7 +353,7 @@ fn an_outage_needs_a_rotation_and_must_be_stated() {
     etcd_mut(&mut facts, "2").linearizable = false;
     assert_eq!(rule(&rotating("3"), &facts, &all), Some("a member is serving clients"));
     let mut together = rotating("3");
-    together.change.exceptions.as_mut().expect("exceptions").is_together = true;
+    together.change.exceptions.as_mut().expect("exceptions").is_full_restart = true;
     assert_eq!(rule(&together, &facts, &all), None);
     without_quorum(&mut facts);
     assert_eq!(rule(&rotating("3"), &facts, &all), None);

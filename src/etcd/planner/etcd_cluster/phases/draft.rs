@@ -25,7 +25,7 @@ pub(crate) enum Ca {
 impl Ca {
     /// The CA that a cluster is leaving is never asked to sign, because it may be lost.
     pub(crate) fn of(desired: &Desired) -> Self {
-        if desired.is_leaving_its_ca() { Self::Unavailable } else { Self::Available }
+        if desired.has_outgoing_issuer() { Self::Unavailable } else { Self::Available }
     }
 }
 

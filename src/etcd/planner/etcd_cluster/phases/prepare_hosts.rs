@@ -9,8 +9,8 @@ use crate::{
             draft::Draft,
             members::{
                 join_members::{can_run, is_empty_without_quorum},
-                move_data::replaces_start,
-                reconnect::stranded,
+                move_data::moves_instead_of_starting,
+                reconnect::disconnected_members,
                 restart_all,
             },
         },
@@ -29,7 +29,8 @@ use crate::{
 pub(crate) fn skip_futile_repairs(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let idle: Vec<&NodeKey> =
         state.nodes().filter(|key| is_empty_without_quorum(state, key)).collect();
-    let moving: Vec<&NodeKey> = state.nodes().filter(|key| replaces_start(state, key)).collect();
+    let moving: Vec<&NodeKey> =
+        state.nodes().filter(|key| moves_instead_of_starting(state, key)).collect();
     plan.retain_findings(|key, remedy| match remedy {
         Remedy::Rejoin => true,
         Remedy::Start | Remedy::Await if moving.contains(&key) => false,
@@ -57,10 +58,11 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         if !(state.is_bootstrapped() && defers_certificates(state, findings, key)) {
             issue_certificates(key, &Role::ALL, plan);
         } else if !state.is_healthy(key) {
-            // The member may be unresponsive because these are missing, and its peers never see
-            // them.
+            // The member may be unresponsive because its server and client certificates are
+            // missing, and its peers never see those.
             issue_certificates(key, &[Role::Server, Role::Client], plan);
-            // It cannot start without a peer certificate. The new one also has its previous names.
+            // The member cannot start without a peer certificate. The new one also has its previous
+            // names.
             if !has_certificate(state, key, Role::Peer, Fitness::Loadable) {
                 issue_certificates(key, &[Role::Peer], plan);
             }
@@ -78,10 +80,10 @@ pub(crate) fn for_restore(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     for key in findings.nodes() {
         install(state, key, plan);
         issue_certificates(key, &Role::ALL, plan);
-        // The restore writes them after it has moved the data aside. If it fails before, that data
-        // needs its old version.
+        // If the version changes, the restore writes the files after it has moved the data aside.
+        // If it fails before that, the data still needs the old version.
         let keeps_version =
-            state.desired.gets_backup() && state.has_data(key) && state.runs_other_version(key);
+            state.desired.restores_backup() && state.has_data(key) && state.runs_other_version(key);
         if findings.has(key, Remedy::Write) && !keeps_version {
             plan.push(Step::WriteFiles { node: key.clone(), requires_restart: false });
         }
@@ -141,7 +143,7 @@ fn defers_certificates(state: &ClusterState<'_>, findings: &Findings<'_>, key: &
     findings.needs_restart(key)
         && can_run(state, key)
         && is_renamed(state, key)
-        && !stranded(state).contains(&key)
+        && !disconnected_members(state).contains(&key)
 }
 
 /// Whether files are written only right before the restart that tests them. An option that etcd
@@ -159,7 +161,7 @@ fn defers_files(state: &ClusterState<'_>, findings: &Findings<'_>, key: &NodeKey
     // The file may be the only thing that identifies this member in the member list.
     if (findings.has(key, Remedy::Update) && findings.needs_restart(key))
         || must_start_at_old_address(state, key)
-        || stranded(state).contains(&key)
+        || disconnected_members(state).contains(&key)
     {
         return true;
     }

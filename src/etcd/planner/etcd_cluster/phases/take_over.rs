@@ -48,14 +48,14 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     let Plan { steps, blocked } = prepare(state);
     // All members are prepared before the first one is stopped. The plan must also announce the
     // restarts, which follow in a later wave.
-    let is_found = state.nodes().all(|key| state.manifest(key).is_some());
-    let is_prepared = steps.is_empty() || (is_started && is_found);
+    let have_manifests = state.nodes().all(|key| state.manifest(key).is_some());
+    let is_prepared = steps.is_empty() || (is_started && have_manifests);
     plan.extend(steps);
     if plan.stop_if(blocked) == Flow::Continue && is_prepared {
         if only_adopts {
             plan.extend(state.nodes().cloned().map(|node| Step::Adopt { node }));
         } else {
-            take(state, plan);
+            take_over_members(state, plan);
         }
     }
     Flow::Stop
@@ -96,7 +96,7 @@ fn prepare(state: &ClusterState<'_>) -> Plan {
 
 /// Takes over one member at a time, the leader last. Each must be healthy before the next one is
 /// stopped.
-fn take(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+fn take_over_members(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     if repair_taken_over(state, plan) == Flow::Stop {
         return;
     }

@@ -20,7 +20,7 @@ const DEFAULT_MAX_REQUEST_BYTES: u64 = 3 << 19;
 /// The first version whose `etcdutl` has [`backup::revision_flags`].
 const FIRST_WITH_BUMP: Version = Version::new(3, 5, 10);
 
-/// What every restore does to locks.
+/// The warning about what every restore does to locks.
 pub const LOCKS: &str = "Locks and leader keys return to their former holders. Before the apply, \
                          stop the clients that elect a leader in etcd. For Patroni, follow \
                          \"Restore the cluster\" in the guide \"Connect clients\", or it may \
@@ -28,8 +28,8 @@ pub const LOCKS: &str = "Locks and leader keys return to their former holders. B
 
 /// Refuses a pending in-place restore if the cluster's etcd version cannot perform it with any
 /// backup.
-pub(crate) fn too_old(desired: &Desired) -> Option<Diagnostic> {
-    (desired.gets_backup() && desired.version < FIRST_WITH_BUMP).then(|| {
+pub(crate) fn check_version_can_restore(desired: &Desired) -> Option<Diagnostic> {
+    (desired.restores_backup() && desired.version < FIRST_WITH_BUMP).then(|| {
         Diagnostic::refusal(
             format!(
                 "etcdutl {} does not have --bump-revision, which a restore needs (added in \

@@ -12,10 +12,10 @@ use crate::{
         preflight::{
             View,
             access::{admin_user, former_members},
-            backup::{check_on_version_path, too_old},
+            backup::{check_on_version_path, check_version_can_restore},
             certificate_names,
             changes::{
-                ca_rotation::{is_ahead, warn},
+                ca_rotation::{has_unfinished_rotation, warn},
                 combinations::refuse,
                 migration, readdress,
             },
@@ -35,7 +35,7 @@ use crate::{
             hosts::{
                 machines::check_machines,
                 root_certificate::reissued,
-                unmanaged::{forgotten, orphaned},
+                unmanaged::{forgotten, nodes_with_orphaned_data},
             },
             quota::check_quota,
         },
@@ -70,7 +70,7 @@ pub(super) fn allowed_changes(
     diagnostics: &mut Diagnostics,
 ) {
     if let Some(before) = &view.before {
-        if total_loss::refuses_unsaved(before, &view.desired, &view.known, diagnostics) {
+        if total_loss::refuses_unsaved_recovery(before, &view.desired, &view.known, diagnostics) {
             return;
         }
         let known = &ClusterState::new(&view.desired, &view.known);
@@ -122,7 +122,8 @@ pub(super) fn backup_to_restore(
             )
             .hint(format!("Set quota_backend_bytes = {previous} to keep the previous one."));
     }
-    let refusal = too_old(&view.desired).or_else(|| check_on_version_path(state, backup?));
+    let refusal =
+        check_version_can_restore(&view.desired).or_else(|| check_on_version_path(state, backup?));
     if let Some(refusal) = refusal {
         let Diagnostic { cause: why, hint, .. } = refusal;
         diagnostics
@@ -240,8 +241,10 @@ pub(super) fn unmanaged_data(view: &View, state: &ClusterState<'_>, diagnostics:
     if state.is_gone() {
         return;
     }
-    let orphans =
-        orphaned(state).into_iter().filter(|key| !view.joining.contains(*key)).collect::<Vec<_>>();
+    let orphans = nodes_with_orphaned_data(state)
+        .into_iter()
+        .filter(|key| !view.joining.contains(*key))
+        .collect::<Vec<_>>();
     let move_aside = |key| {
         let command = desired.paths(key).move_aside_command();
         leave::unless_managed(&names::owner(&desired.name), &command)
@@ -327,7 +330,7 @@ pub(super) fn unfinished_rotation(
     state: &ClusterState<'_>,
     diagnostics: &mut Diagnostics,
 ) {
-    if is_ahead(state) {
+    if has_unfinished_rotation(state) {
         diagnostics
             .error(
                 Config::ISSUER,

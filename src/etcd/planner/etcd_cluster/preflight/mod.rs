@@ -56,8 +56,8 @@ const CHECKS: &[Row<Find>] = &[
     row(&[Stage::PlanCreation, Stage::Creation, Stage::PlanChange], checks::backup_to_restore),
     row(&[Stage::PlanChange], older_copy::check_change),
     row(&[Stage::PlanCreation], older_copy::check_creation),
-    // Not at plan time, because the same apply may create the new machine. Recovery from quorum
-    // loss has no working node to lose.
+    // This does not run at plan time, because the same apply may create the new machine. Recovery
+    // from quorum loss has no working node to lose.
     row(&[Stage::Change], checks::new_hosts_are_reachable),
     row(CHANGES, superseded::check_change),
     // Hosts that join get the same admission checks as the hosts of a new cluster.
@@ -90,7 +90,7 @@ const CHECKS: &[Row<Find>] = &[
     row(&[Stage::PlanChange], checks::changed_machines),
     row(&[Stage::Change], checks::machines),
     row(&[Stage::Departure, Stage::Change], drained::refuse),
-    // Not an error at plan time, because a destroy plans first.
+    // This is not an error at plan time, because a destroy plans first.
     row(&[Stage::Change], checks::reissued_root),
     row(&[Stage::PlanChange], checks::planned_rotation),
     row(&[Stage::Change], checks::unfinished_rotation),

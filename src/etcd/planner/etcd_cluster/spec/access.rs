@@ -80,7 +80,7 @@ impl Caller {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Access {
     Rejected,
-    /// It can connect, but has no identity.
+    /// The caller can connect, but has no identity.
     MustLogIn,
     User,
     Root,
@@ -141,7 +141,8 @@ impl AccessPolicy {
             Caller::ClientWithSans => (!is_constrained, Access::User),
             Caller::RevokedClient => (!self.checks_revocation, Access::User),
             Caller::NeighbourClient | Caller::PreviousClient => (is_whole_ca, Access::User),
-            // If that cluster sets `admin_user`, which this one cannot see.
+            // Such a member is root if its cluster sets `admin_user`, which this cluster cannot
+            // see.
             Caller::NeighbourMember => (is_whole_ca, Access::Root),
             Caller::Nameless => (is_whole_ca || is_constrained, Access::User),
             // A CA chooses the names that it signs.
@@ -157,7 +158,7 @@ impl AccessPolicy {
     }
 
     /// The warning about a combination of settings that is unsafe or has no effect.
-    pub(crate) fn flaw(self) -> Option<Diagnostic> {
+    pub(crate) fn combination_warning(self) -> Option<Diagnostic> {
         match self.admission {
             Admission::Password if self.checks_revocation => Some(
                 Diagnostic::warning(

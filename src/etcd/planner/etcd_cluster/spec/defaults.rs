@@ -41,7 +41,7 @@ impl Config {
         }
     }
 
-    /// Says which version a new cluster gets if this configuration sets none. One that adopts or
+    /// Reports which version a new cluster gets if this configuration sets none. One that adopts or
     /// joins members has to match their version instead, which other checks report.
     pub fn check_default_version(&self) -> Diagnostics {
         let mut diagnostics = Diagnostics::new();

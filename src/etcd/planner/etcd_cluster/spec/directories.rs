@@ -14,8 +14,8 @@ use crate::{
     name::NodeKey,
 };
 
-/// A member's sandbox hides these, they do not survive a reboot, or the provider keeps other things
-/// there.
+/// Directories that a member's sandbox hides, that do not survive a reboot, or that the provider
+/// uses for other files.
 const UNUSABLE: [&str; 12] = [
     "/boot",
     "/dev",
@@ -51,7 +51,7 @@ impl Default for Directories {
 
 impl Directories {
     /// The attributes whose values differ from those of `other`, with their values.
-    pub(crate) fn other_than(&self, other: &Self) -> Vec<(AttributeName, &str)> {
+    pub(crate) fn differences_from(&self, other: &Self) -> Vec<(AttributeName, &str)> {
         let all = [
             (Config::BIN_DIR, &self.bin, &other.bin),
             (Config::CONFIG_DIR, &self.config, &other.config),
@@ -71,7 +71,7 @@ impl Directories {
             config: config.config_dir.cloned().unwrap_or(default.config),
             certificates: config.certificate_dir.cloned().unwrap_or(default.certificates),
         };
-        for (attribute, path) in read.other_than(&Self::default()) {
+        for (attribute, path) in read.differences_from(&Self::default()) {
             let detail = if config.take_over.is_true() {
                 format!(
                     "A takeover moves the members to the default directories. Remove {attribute}."
@@ -97,7 +97,7 @@ impl Spec {
     /// The directories above the custom ones, each with its attribute. They are checked, and never
     /// changed. Those that the provider secures anyway are left out.
     pub fn ancestors_of_directories(&self) -> Vec<(AttributeName, &str)> {
-        let custom = self.directories.other_than(&Directories::default());
+        let custom = self.directories.differences_from(&Directories::default());
         let above = custom
             .iter()
             .flat_map(|(attribute, path)| paths::parents(path).map(|parent| (*attribute, parent)));

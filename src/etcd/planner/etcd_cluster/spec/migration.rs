@@ -9,7 +9,7 @@ use planning::config::endpoint::check_base;
 use super::config::Config;
 use crate::config::address;
 
-/// The cluster that the members join, and how far its clients have come.
+/// The cluster that the members join, and whether its clients have moved.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Migration {
     /// One client URL for each old member. Empty without `join_endpoints`.

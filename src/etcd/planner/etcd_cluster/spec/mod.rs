@@ -84,7 +84,7 @@ pub struct Spec {
     pub defragmentation_hour: Option<u8>,
     /// The data and write-ahead log directories.
     pub disks: Disks,
-    /// The directories of everything else.
+    /// The directories for commands, configuration files and certificates.
     pub directories: Directories,
     /// The etcd options that the user can set.
     pub options: Options,
@@ -107,7 +107,8 @@ pub struct Spec {
     pub incarnation: u32,
     /// The backup of the last completed restore.
     pub restored_from: Option<String>,
-    /// Follows the generated names in certificates, which then have no loopback names.
+    /// The domain that is appended to the generated names in certificates, which then have no
+    /// loopback names.
     pub certificate_domain: Option<String>,
     /// The common name of the members' client certificates, if it is not the one that clients have
     /// by default.
@@ -234,7 +235,7 @@ impl Spec {
             data.unwrap_or_default(),
             disks.unwrap_or_default()
         );
-        let directories = self.directories.other_than(&Directories::default()).into_iter();
+        let directories = self.directories.differences_from(&Directories::default()).into_iter();
         let text =
             directories.fold(text, |text, (attribute, path)| format!("{text} {attribute}={path}"));
         sha256(formats::pki::domain::below(text, self.certificate_domain.as_deref()).as_bytes())

@@ -18,7 +18,7 @@ const DISK: &str = "disk:";
 pub struct DiskSource {
     /// The node whose host has it.
     pub key: NodeKey,
-    /// It identifies the directory even after that was moved aside.
+    /// The revision identifies the directory even after that was moved aside.
     pub revision: Option<i64>,
 }
 
@@ -81,7 +81,7 @@ impl Restore {
         })
     }
 
-    /// Sets `from` as the block does.
+    /// Resets `from` to the value in the block.
     pub(crate) fn unpin(&mut self) {
         self.from = self.selection.first().unwrap_or(&self.from).clone();
     }
@@ -109,7 +109,7 @@ impl Restore {
 
     /// Whether a node's host is permanently lost.
     pub(crate) fn is_lost(&self, key: &NodeKey) -> bool {
-        self.lost_nodes.iter().any(|lost_nodes| lost_nodes == key.as_str())
+        self.lost_nodes.iter().any(|lost| lost == key.as_str())
     }
 }
 

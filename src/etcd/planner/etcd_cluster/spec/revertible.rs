@@ -1,4 +1,4 @@
-//! The arguments that a state that is behind may revert (ADR 33).
+//! The arguments that an apply from an outdated state may revert (ADR 33).
 
 use model::Attr;
 use semver::Version;
@@ -6,7 +6,8 @@ use semver::Version;
 use super::config::Config;
 
 impl Config {
-    /// The configuration without them. Any other argument stays, and so does a new one.
+    /// The configuration without the revertible arguments. Every argument that is not listed here
+    /// is kept, including any that is added later.
     #[must_use]
     pub fn irreversible(&self) -> Self {
         let mut rest = self.clone();

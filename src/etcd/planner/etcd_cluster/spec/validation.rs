@@ -32,8 +32,8 @@ use crate::{
 };
 
 impl Spec {
-    /// Validates a configuration. Collects diagnostics in `problems`, and returns `None` if there
-    /// is an error.
+    /// Validates a configuration. Collects diagnostics in `diagnostics`, and returns `None` if
+    /// there is an error.
     pub(crate) fn read(
         config: &Config,
         issuer: Issuer,
@@ -387,7 +387,8 @@ fn read_migration(config: &Config, diagnostics: &mut Diagnostics) -> Migration {
             .and_then(|number| port(Config::PLAINTEXT_CLIENT_PORT, Some(number), 0, diagnostics)),
     };
     let is_unfinished = migration.joins() && !migration.are_clients_moved;
-    // Both depend on the names that such members do not check.
+    // The HTTP gateway and scheduled defragmentation depend on the names in certificates, which
+    // such members do not check.
     let checks_no_names = migration.accepts_whole_ca();
     let conflicts = [
         (Config::TAKE_OVER, config.take_over.is_true() && migration.joins()),
@@ -435,10 +436,10 @@ fn read_admission(config: &Config, diagnostics: &mut Diagnostics) -> (bool, supe
     (named == "password", if named == "ca" { Any } else { Verified })
 }
 
-/// Only a configuration with `client_admission` is refused for a flaw. Earlier releases accepted
-/// the others, so their plans warn.
+/// An unsafe or ineffective combination is refused only in a configuration with `client_admission`.
+/// Earlier releases accepted the others, so their plans warn.
 fn is_access_valid(config: &Config, spec: &Spec, diagnostics: &mut Diagnostics) -> bool {
-    if let Some(flaw) = spec.access().flaw()
+    if let Some(flaw) = spec.access().combination_warning()
         && !config.client_admission.is_null()
     {
         let alias = if spec.is_password_only {

@@ -109,16 +109,16 @@ impl<'a> ClusterState<'a> {
             }
             Step::DisarmCorrupt { .. } => {
                 let mut observed = Observed::clone(&self.observed);
-                for etcd in observed.answers_mut() {
+                for etcd in observed.responses_mut() {
                     etcd.alarms.retain(|(_, kind)| *kind != Alarm::Corrupt);
                 }
                 self.with_facts(observed)
             }
-            // How much it frees is unknown. Assuming that it is enough makes the plan announce the
-            // defragmentations.
+            // How much space a compaction frees is unknown. Assuming that it is enough makes the
+            // plan announce the defragmentations.
             Step::Compact { .. } => {
                 let mut observed = Observed::clone(&self.observed);
-                for etcd in observed.answers_mut() {
+                for etcd in observed.responses_mut() {
                     etcd.has_history = false;
                     etcd.database_used_bytes = 1;
                 }

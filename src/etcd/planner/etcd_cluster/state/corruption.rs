@@ -19,7 +19,7 @@ use crate::{
 /// Which members have the authoritative data.
 pub(crate) struct Verdict<'a> {
     /// A member of the quorum that agrees.
-    sound: &'a NodeKey,
+    authoritative: &'a NodeKey,
     /// Members with different or no data, with their IDs.
     corrupt: Vec<(&'a NodeKey, u64)>,
 }
@@ -39,12 +39,12 @@ pub(crate) fn verdict<'a>(state: &ClusterState<'a>) -> Option<Verdict<'a>> {
             matches!(state.standing(key), Standing::Voter(member) if member.id == etcd.member_id);
         (votes && state.is_healthy(key)).then_some((etcd.cluster_id, &etcd.data_hash))
     };
-    let sound = state.nodes().find(|key| {
+    let authoritative = state.nodes().find(|key| {
         let same = state.nodes().filter(|other| hash(other) == hash(key));
         hash(key).is_some() && same.count() >= state.quorum().size()
     })?;
     let mut corrupt = Vec::new();
-    for key in state.nodes().filter(|key| hash(key) != hash(sound)) {
+    for key in state.nodes().filter(|key| hash(key) != hash(authoritative)) {
         let is_wiped = state.host(key).is_some() && !state.has_data(key);
         match state.standing(key) {
             Standing::Absent => {}
@@ -59,7 +59,7 @@ pub(crate) fn verdict<'a>(state: &ClusterState<'a>) -> Option<Verdict<'a>> {
     // A former member was not compared.
     let is_listed = |key: &&NodeKey| state.standing(key) != Standing::Absent;
     (state.nodes().filter(is_listed).count() == state.members()?.len())
-        .then_some(Verdict { sound, corrupt })
+        .then_some(Verdict { authoritative, corrupt })
 }
 
 impl Verdict<'_> {
@@ -68,7 +68,7 @@ impl Verdict<'_> {
         if self.corrupt.iter().any(|(corrupt, _)| *corrupt == key) {
             return Some("its data differs from that of a quorum, and the cluster refuses writes");
         }
-        (self.corrupt.is_empty() && self.sound == key)
+        (self.corrupt.is_empty() && self.authoritative == key)
             .then_some("the CORRUPT alarm is still active, although all members have the same data")
     }
 
@@ -77,11 +77,11 @@ impl Verdict<'_> {
         let mut steps = Vec::new();
         for &(key, member_id) in &self.corrupt {
             let node = key.clone();
-            let to = self.sound.clone();
+            let to = self.authoritative.clone();
             steps.extend(state.leads(key).then(|| Step::MoveLeader { node: node.clone(), to }));
             steps.push(Step::RemoveMember { node, member_id, why: Removal::Corrupt });
         }
-        steps.push(Step::DisarmCorrupt { node: self.sound.clone() });
+        steps.push(Step::DisarmCorrupt { node: self.authoritative.clone() });
         steps
     }
 }

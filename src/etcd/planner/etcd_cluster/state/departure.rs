@@ -1,4 +1,4 @@
-//! How far a member that leaves still matters to the quorum.
+//! Whether a member that leaves still counts towards the quorum.
 
 use crate::etcd_cluster::{
     change::former::Former,

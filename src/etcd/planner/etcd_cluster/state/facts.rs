@@ -193,8 +193,9 @@ impl<'a> ClusterState<'a> {
         }
     }
 
-    /// A member that starts without quorum answers no request, so its cluster ID is unknown. But
-    /// it has never served in the restored cluster, and its host lacks the mark of that restore.
+    /// Whether a member has missed a restore. A member that starts without quorum answers no
+    /// request, so its cluster ID is unknown. But it has never served in the restored cluster, and
+    /// its host lacks the mark of that restore.
     fn has_missed_restore(&self, key: &NodeKey) -> bool {
         // A restore names its members at once. One that joins has no name until it has served.
         let is_unused = matches!(

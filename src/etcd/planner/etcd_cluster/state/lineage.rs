@@ -11,7 +11,7 @@ use crate::{
     observation::{facts::HostFacts, observed::Observed},
 };
 
-/// What the cluster with this name on a host is to `cluster`. A host that has no manifest yet
+/// How the cluster with this name on a host relates to `cluster`. A host that has no manifest yet
 /// counts by its ID.
 pub(crate) fn relation(host: &HostFacts, cluster: ClusterIdentity<'_>) -> Option<Relation> {
     let id = &host.owner.as_ref()?.id;
@@ -49,7 +49,7 @@ pub fn incarnation(desired: &Desired, observed: &Observed) -> u32 {
 }
 
 impl ClusterState<'_> {
-    /// See [`incarnation`].
+    /// The current incarnation, as [`incarnation`] determines it.
     pub(crate) fn incarnation(&self) -> u32 {
         incarnation(self.desired, &self.observed)
     }
@@ -73,9 +73,9 @@ pub fn next_incarnation(desired: &Desired, observed: &Observed, listed: u32) -> 
     resumed.unwrap_or_else(|| desired.incarnation.max(listed).saturating_add(1))
 }
 
-/// The known ancestors are the cluster that it was last restored from, and the first one of the
-/// line, whose ID every descendant inherits as its certificate scope. A recovery uses the lineage
-/// of the lost cluster, whatever it has recorded on its own hosts.
+/// The cluster's lineage. The known ancestors are the cluster that it was last restored from, and
+/// the first one of the line, whose ID every descendant inherits as its certificate scope. A
+/// recovery uses the lineage of the lost cluster, whatever it has recorded on its own hosts.
 pub fn lineage(desired: &Desired, observed: &Observed) -> Lineage {
     if let Some(predecessor) = &desired.change.predecessor {
         return predecessor.lineage.clone();

@@ -69,7 +69,7 @@ fn may_disrupt_later(state: &ClusterState<'_>, node: &NodeKey) -> bool {
 pub(crate) fn may_disrupt_now(state: &ClusterState<'_>, node: &NodeKey) -> Result<(), Unsafe> {
     let own = state.response(node);
     if let Some(why) = own.filter(|etcd| !etcd.reachable).and_then(|etcd| etcd.permission.error()) {
-        // Its return could not be observed.
+        // The member denies health checks, so its return could not be observed.
         return Err(Unsafe::Unanswered { why: why.to_owned() });
     }
     check_quorum_without(state, node, &BTreeSet::new())?;

@@ -9,18 +9,18 @@ use crate::name::NodeKey;
 const RULE: &str = "one at a time (the leader last)";
 
 pub(crate) fn lines(steps: &[Step]) -> Vec<String> {
-    let is_long_turn = |step: &&Step| {
+    let is_multi_step_change = |step: &&Step| {
         matches!(
             step,
             Step::TakeOver { .. } | Step::RemoveMember { why: Removal::Relocated(_), .. }
         )
     };
-    let has_long_turns = steps.iter().filter(is_long_turn).count() > 1;
+    let has_multi_step_changes = steps.iter().filter(is_multi_step_change).count() > 1;
     let mut lines = Vec::from_iter(
-        has_long_turns
+        has_multi_step_changes
             .then(|| format!("change the nodes {RULE}, in whatever order they are listed below")),
     );
-    for run in steps.chunk_by(|one, next| is_part_of_turn(one) && is_part_of_turn(next)) {
+    for run in steps.chunk_by(|one, next| is_rolling_step(one) && is_rolling_step(next)) {
         let nodes: BTreeSet<&NodeKey> =
             run.iter().filter(|step| outage(step, "").is_some()).filter_map(Step::node).collect();
         if nodes.len() > 1 {
@@ -32,7 +32,7 @@ pub(crate) fn lines(steps: &[Step]) -> Vec<String> {
     lines
 }
 
-fn is_part_of_turn(step: &Step) -> bool {
+fn is_rolling_step(step: &Step) -> bool {
     outage(step, "").is_some()
         || matches!(
             step,
@@ -44,7 +44,7 @@ fn is_part_of_turn(step: &Step) -> bool {
         )
 }
 
-/// The sentence of a restart or a defragmentation, for other nodes.
+/// The sentence of a restart or a defragmentation, with `nodes` in place of the step's own node.
 fn outage(step: &Step, nodes: &str) -> Option<String> {
     match step {
         Step::RestartMember { tolerance, user, version, .. } => {

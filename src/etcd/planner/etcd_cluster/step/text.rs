@@ -114,7 +114,7 @@ fn sentence(step: &Step) -> String {
 }
 
 pub(super) fn defragmentation(nodes: &str, tolerance: Option<usize>) -> String {
-    format!("defragment the database of {nodes}; {}", meanwhile(tolerance))
+    format!("defragment the database of {nodes}; {}", availability(tolerance))
 }
 
 fn reconnection(nodes: &[NodeKey]) -> String {
@@ -132,7 +132,7 @@ fn forced_cluster(node: &NodeKey) -> String {
 }
 
 fn takeover(node: &NodeKey, unit: &str, tolerance: Option<usize>) -> String {
-    format!("take over node {node} from {unit} with one restart; {}", meanwhile(tolerance))
+    format!("take over node {node} from {unit} with one restart; {}", availability(tolerance))
 }
 
 fn health_wait(nodes: &[NodeKey]) -> String {
@@ -196,7 +196,7 @@ pub(super) fn restart(
         "restart {nodes}{}{}; {}",
         version.unwrap_or_default(),
         user.unwrap_or_default(),
-        meanwhile(tolerance)
+        availability(tolerance)
     )
 }
 
@@ -209,13 +209,13 @@ fn removal(node: &NodeKey, member_id: u64, why: Removal) -> String {
         Removal::Withdrawn => format!("withdraw node {node} from the old cluster"),
         Removal::Relocated(tolerance) => format!(
             "remove node {node} from the cluster to move its data; {}",
-            meanwhile(tolerance)
+            availability(tolerance)
         ),
     }
 }
 
 /// Describes the fault tolerance while a member is unavailable.
-fn meanwhile(tolerance: Option<usize>) -> String {
+fn availability(tolerance: Option<usize>) -> String {
     match tolerance {
         None => "the cluster is unavailable meanwhile".to_owned(),
         Some(0) => "the cluster keeps serving, unless another member fails".to_owned(),

@@ -135,8 +135,8 @@ fn member(desired: &Desired, key: &NodeKey, origin: &Origin, process: Option<&Pr
     format!("{}: {}.", desired.label(key), parts.join(", "))
 }
 
-/// They are reported even if the v2 API is disabled, because it can be enabled again until the
-/// members converge.
+/// Warns about keys of the v2 API. They are reported even if the v2 API is disabled, because it can
+/// be enabled again until the members converge.
 fn v2_keys(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let mut processes = unconverged::members(state).into_iter().filter_map(|found| found.process);
     if processes.any(|process| process.has_v2_keys) {
@@ -184,7 +184,7 @@ fn differences(desired: &Desired, key: &NodeKey, process: &Process) -> Vec<Strin
     let configured = effective(desired, key, &desired.nodes[key]).into_iter();
     let configured: Vec<(String, String)> =
         configured.map(|(name, value)| (bare(&name), value)).collect();
-    let is_own = |name: &str| {
+    let is_managed_option = |name: &str| {
         name.contains("url")
             || name.contains("ca-file")
             || name.contains("cert")
@@ -196,7 +196,7 @@ fn differences(desired: &Desired, key: &NodeKey, process: &Process) -> Vec<Strin
     let options =
         with_defaults(options_of(process), &desired.version).into_iter().filter(|(name, _)| {
             // Clients may depend on the listen addresses, and security on the allowed names.
-            !is_own(name) || name.starts_with("listen-") || name.contains("allowed-")
+            !is_managed_option(name) || name.starts_with("listen-") || name.contains("allowed-")
         });
     let items = |list: &str| {
         list.split(',')

@@ -207,7 +207,7 @@ fn a_missing_role_fails_only_plans_that_need_it() {
 #[test]
 fn a_missing_role_does_not_keep_a_member_stopped_for_a_later_defragmentation() {
     let fragment = |observed: &mut Observed| {
-        for etcd in observed.answers_mut() {
+        for etcd in observed.responses_mut() {
             (etcd.database_size_bytes, etcd.database_used_bytes) = (2040 << 20, 100 << 20);
         }
         deny(observed);

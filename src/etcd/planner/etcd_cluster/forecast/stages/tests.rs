@@ -95,7 +95,7 @@ fn a_later_hop_repeats_no_repair_and_no_restore() {
 fn the_expected_facts_plan_like_those_that_an_apply_leaves() {
     let (before, last) = (running(3, "3.5.35"), running(3, "3.7.3"));
     let (hop, facts) = (at_version(&last, &Version::new(3, 6, 16)), observed(&before));
-    let expected = converged(&hop, &facts, &reached_by(&hop, &facts));
+    let expected = converged(&hop, &facts, &converging_nodes(&hop, &facts));
     assert_eq!(
         plan_with(&last, &expected, Ca::Available),
         plan_with(&last, &observed(&hop).without_leader(), Ca::Available)
@@ -153,7 +153,7 @@ fn a_resumed_rotation_reports_a_split_brain() {
     for node in ["2", "3"] {
         stop(&mut facts, node);
     }
-    for etcd in facts.answers_mut() {
+    for etcd in facts.responses_mut() {
         etcd.members.truncate(1);
     }
     let blocked = forecast(&before, after, facts).blocked;

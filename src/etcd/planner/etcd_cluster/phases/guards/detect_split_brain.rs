@@ -6,7 +6,7 @@ use crate::etcd_cluster::{
     phases::draft::{Draft, Flow},
     state::{
         cluster::ClusterState,
-        network::reachability::rejected_move,
+        network::reachability::peer_port_blocker,
         split_brain::{split_brain, waits_for_unstarted_voter},
     },
 };
@@ -15,7 +15,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     let blocker = split_brain(state)
         .map(|split| Blocker::SplitBrain(Box::new(split)))
         .or_else(|| waits_for_unstarted_voter(state))
-        .or_else(|| rejected_move(state));
+        .or_else(|| peer_port_blocker(state));
     plan.stop_if(blocker)
 }
 

@@ -88,8 +88,8 @@ pub fn without_data<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
     state.nodes().filter(is_lost).collect()
 }
 
-/// Whether a host has nothing of its node, and no quorum can confirm that it may join. An
-/// interrupted destroy leaves such hosts, and installing there would not help.
+/// Whether a host has no ledger entry for the cluster, and no quorum can confirm that it may join.
+/// An interrupted destroy leaves such hosts, and installing there would not help.
 pub(crate) fn is_empty_without_quorum(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     let host = state.host(key).filter(|host| host.owner.is_none());
     host.is_some() && need(state, key) == Need::Unknown
@@ -97,13 +97,13 @@ pub(crate) fn is_empty_without_quorum(state: &ClusterState<'_>, key: &NodeKey) -
 
 /// Whether the member of a node would run if it were started now.
 pub(crate) fn can_run(state: &ClusterState<'_>, key: &NodeKey) -> bool {
-    let is_welcome = match state.standing(key) {
+    let is_accepted_by_cluster = match state.standing(key) {
         Standing::Absent => false,
         Standing::Learner(member) => !has_moved(state, key, member),
         Standing::Voter(_) if state.has_stale_data(key) => false,
         Standing::Voter(_) | Standing::Unknown => true,
     };
-    state.has_data(key) && is_welcome
+    state.has_data(key) && is_accepted_by_cluster
 }
 
 /// Whether the join of a node is completed by a promotion, without starting its member.
@@ -183,11 +183,14 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
 
 /// Removes one member whose data is lost ahead of its rejoin, because it blocks another phase.
 pub(crate) fn remove_lost(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
-    plan.extend(first_lost(state, &plan.findings()));
+    plan.extend(lost_member_removal(state, &plan.findings()));
 }
 
 /// The step that [`remove_lost`] plans.
-pub(crate) fn first_lost(state: &ClusterState<'_>, findings: &Findings<'_>) -> Option<Step> {
+pub(crate) fn lost_member_removal(
+    state: &ClusterState<'_>,
+    findings: &Findings<'_>,
+) -> Option<Step> {
     let nodes: Vec<&NodeKey> = findings.nodes_with(Remedy::Rejoin).collect();
     remove_lost_member(state, &nodes)
 }

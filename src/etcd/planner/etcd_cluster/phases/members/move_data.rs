@@ -63,7 +63,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
 
 /// Whether a stopped member moves without being started first. A full disk may be the reason for
 /// the move.
-pub(crate) fn replaces_start(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+pub(crate) fn moves_instead_of_starting(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     !state.is_healthy(key) && state.is_on_other_disks(key) && may_relocate(state, key).is_ok()
 }
 
@@ -75,10 +75,10 @@ fn may_relocate(state: &ClusterState<'_>, key: &NodeKey) -> Result<u64, Obstacle
     }
 
     let mut others = state.nodes().filter(|other| *other != key);
-    if let Some(sick) =
+    if let Some(unhealthy) =
         others.find(|other| !state.is_healthy(other) && !state.recovering().contains(*other))
     {
-        return Err(Obstacle::Diagnosed(why_not_healthy(state, sick)));
+        return Err(Obstacle::Diagnosed(why_not_healthy(state, unhealthy)));
     }
     may_disrupt(state, key)?;
     if let Some(why) = join_obstacle(state) {

@@ -29,8 +29,8 @@ pub fn limits_shutdown(observed: &Observed, key: &NodeKey) -> bool {
 
 /// Whether a member's shutdown may be cut short if it needs no successor.
 pub fn tolerates_short_shutdown(observed: &Observed, key: &NodeKey) -> bool {
-    let is_fragile = observed
+    let is_crash_unsafe = observed
         .member(key)
         .is_some_and(|etcd| !formats::etcd::member::survives_a_crash(&etcd.version));
-    observed.is_healthy(key) && !is_fragile
+    observed.is_healthy(key) && !is_crash_unsafe
 }

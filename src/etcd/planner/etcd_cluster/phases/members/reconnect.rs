@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// The members that cannot be reached at their peer URLs, if no quorum exists without them.
-pub(crate) fn stranded<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
+pub(crate) fn disconnected_members<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
     let with_data = state.nodes().filter(|key| state.has_data(key));
     let (lost, others): (Vec<_>, Vec<_>) =
         with_data.partition(|key| has_lost_address(state, key) && !has_arrived(state, key));
@@ -33,34 +33,34 @@ pub(crate) fn stranded<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
 
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     let desired = state.desired;
-    let stranded = stranded(state);
-    if stranded.is_empty() {
+    let disconnected_members = disconnected_members(state);
+    if disconnected_members.is_empty() {
         return Flow::Continue;
     }
     let with_data: Vec<NodeKey> =
         state.nodes().filter(|key| state.has_data(key)).cloned().collect();
     if !state.quorum().is_met_by(with_data.len()) {
-        let nodes = stranded.iter().map(|key| Location::of(desired, key)).collect();
+        let nodes = disconnected_members.iter().map(|key| Location::of(desired, key)).collect();
         return plan.stop_if([Blocker::TooFewWithData {
             nodes,
             with_data: with_data.len(),
             quorum: state.quorum(),
         }]);
     }
-    // Their certificates must have both addresses.
+    // The members first need certificates that have both the old and the new address.
     if plan.ca() == Ca::Unavailable {
         return Flow::Stop;
     }
 
     let (mut proxied, mut others): (Vec<_>, Vec<_>) =
-        with_data.iter().cloned().partition(|key| stranded.contains(&key));
+        with_data.iter().cloned().partition(|key| disconnected_members.contains(&key));
     proxied.retain(|key| !(state.is_up(key) && has_proxy(state, key)));
     others.retain(|key| !state.is_up(key));
     plan.extend((!proxied.is_empty()).then_some(Step::Reconnect { nodes: proxied }));
     plan.extend((!others.is_empty()).then_some(Step::StartMembers { nodes: others }));
     plan.push(Step::AwaitHealthy { nodes: with_data });
     plan.retain_findings(|_, remedy| !matches!(remedy, Remedy::Start | Remedy::Await));
-    for key in stranded {
+    for key in disconnected_members {
         let peer_url = desired.peer_url(&desired.nodes[key]);
         if peer_url != desired.change.former_places[key].peer_url {
             plan.push(Step::UpdateMember { node: key.clone(), member_id: None, peer_url });
@@ -89,7 +89,7 @@ pub(crate) fn update_peer_urls(state: &ClusterState<'_>, plan: &mut Draft<'_>) -
             Err(blocker) => return plan.stop_if([blocker]),
         }
     }
-    // Its unit is then rewritten only right before that restart.
+    // With this remedy, a member's unit is rewritten only right before its restart.
     for key in proxied.into_iter().filter(|key| state.is_healthy(key)) {
         plan.request(key, Remedy::WriteAndRestart);
     }

@@ -12,7 +12,7 @@ use crate::{
         change::{Desired, former::Former},
         phases::{
             draft::{Draft, Flow},
-            members::join_members::{clear, first_lost},
+            members::join_members::{clear, lost_member_removal},
         },
         state::{
             cluster::ClusterState,
@@ -35,10 +35,10 @@ use crate::{
 pub(crate) fn with_former_health(mut desired: Desired, known: &Observed) -> Desired {
     for former in &mut desired.change.former {
         // A member that runs another version would hold back the joining ones.
-        let runs_it = known.member(&former.key).is_some_and(|etcd| {
+        let runs_desired_version = known.member(&former.key).is_some_and(|etcd| {
             version::plain(&etcd.version).as_ref() == Some(&desired.spec.version)
         });
-        former.is_live = runs_it && known.is_healthy(&former.key);
+        former.is_live = runs_desired_version && known.is_healthy(&former.key);
     }
     desired.change.former.extend(added(&ClusterState::new(&desired, known)));
     desired
@@ -81,7 +81,7 @@ pub(crate) fn dead(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
         }
         Err(blocker) => {
             // Removing a member without data lowers the quorum, which may be enough.
-            if first_lost(state, &plan.findings()).is_none() {
+            if lost_member_removal(state, &plan.findings()).is_none() {
                 plan.block(blocker);
             }
             Flow::RepairsOnly
@@ -118,10 +118,10 @@ fn in_order_of_removal<'a>(state: &'a ClusterState<'_>) -> Vec<(&'a Former, &'a 
     // observe the former host of a moving node, so such a node keeps its position.
     listed.sort_by_key(|(former, member)| {
         let is_electing = |host: &HostFacts| host.leaderless_remote_voters.contains(&member.id);
-        let is_late = healthy.contains(&member.id)
+        let is_removed_later = healthy.contains(&member.id)
             || state.hosts().any(is_electing)
             || state.desired.nodes.contains_key(&former.key);
-        (!member.is_learner, is_late)
+        (!member.is_learner, is_removed_later)
     });
     listed
 }

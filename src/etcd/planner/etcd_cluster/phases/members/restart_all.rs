@@ -11,7 +11,7 @@ use crate::{
     name::NodeKey,
 };
 
-/// A member that restarted alone would wait for the others forever.
+/// Plans the full restart. A member that restarted alone would wait for the others forever.
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     let findings = plan.findings();
     let nodes: Vec<NodeKey> =

@@ -23,7 +23,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let (restarting, unhealthy): (Vec<&NodeKey>, Vec<&NodeKey>) =
         findings.nodes_with(Remedy::Await).partition(|key| findings.needs_restart(key));
     let mut waiting: Vec<NodeKey> = unhealthy.into_iter().chain(&down).cloned().collect();
-    let behind = left_behind(state, &restarting);
+    let behind = skipped_by_rotation(state, &restarting);
     for key in restarting.into_iter().filter(|key| !behind.contains(key)) {
         // A member that needs a restart may never respond until then.
         let later = state.after(&Step::AwaitHealthy { nodes: waiting.clone() });
@@ -79,7 +79,7 @@ fn missed_rotation(state: &ClusterState<'_>, key: &NodeKey) -> Blocker {
 
 /// Those of the unhealthy `nodes` that a CA rotation has skipped. Waiting cannot help them. If they
 /// are a quorum, the configured issuer is outdated instead.
-fn left_behind<'a>(state: &ClusterState<'_>, nodes: &[&'a NodeKey]) -> Vec<&'a NodeKey> {
+fn skipped_by_rotation<'a>(state: &ClusterState<'_>, nodes: &[&'a NodeKey]) -> Vec<&'a NodeKey> {
     let mut behind = nodes.to_vec();
     behind.retain(|key| has_missed_rotation(state, key));
     if state.quorum().is_met_by(behind.len()) {

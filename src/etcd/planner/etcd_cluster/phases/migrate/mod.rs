@@ -55,7 +55,8 @@ pub(crate) fn remove_old_members(state: &ClusterState<'_>, plan: &mut Draft<'_>)
     if let Err(why) = check_cutover(state) {
         return plan.block(Blocker::CannotRemoveOldMembers { why });
     }
-    // Learners and dead members first, so that the healthy share of the voters never drops early.
+    // Learners and dead members are removed first, so that the healthy share of the voters never
+    // drops early.
     old.sort_by_key(|member| {
         let is_serving = state.serving_old_member(member.id).is_some();
         (!member.is_learner, is_serving, member.id)

@@ -71,7 +71,7 @@ pub(crate) fn admit(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
         return plan.stop_if([Blocker::CannotOperate { why }]);
     }
     if operation == Operation::Compact {
-        // Any member can commit it.
+        // Any member can commit a compaction.
         return Flow::Continue;
     }
     let mut blockers = unobserved_hosts(state);

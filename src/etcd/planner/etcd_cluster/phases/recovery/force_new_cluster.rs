@@ -19,7 +19,7 @@ use crate::{
 
 /// With this option, etcd removes all other members at startup. It discards the entries above its
 /// stored commit index, which can include acknowledged writes.
-const FORGETS_OTHERS: &str = "force-new-cluster: true\n";
+const FORCE_NEW_CLUSTER_OPTION: &str = "force-new-cluster: true\n";
 
 /// The files with which a member is started once, to form a new cluster.
 pub fn written_forced(desired: &Desired, key: &NodeKey) -> Vec<Item> {
@@ -28,7 +28,7 @@ pub fn written_forced(desired: &Desired, key: &NodeKey) -> Vec<Item> {
         if let Item::File(file) = item
             && file.path == desired.configuration_path(key)
         {
-            file.content.push_str(FORGETS_OTHERS);
+            file.content.push_str(FORCE_NEW_CLUSTER_OPTION);
         }
     }
     items
@@ -209,7 +209,7 @@ mod tests {
         // The leftover option is removed, with or without the block.
         let files = &mut host_mut(&mut facts, "1").files;
         let file = files.get_mut("/etc/etcd/etcd-k8s-1-conf.yaml").expect("a configuration");
-        file.content.as_mut().expect("its text").push_str(FORGETS_OTHERS);
+        file.content.as_mut().expect("its text").push_str(FORCE_NEW_CLUSTER_OPTION);
         (file.sha256, file.recorded_sha256) = (String::new(), String::new());
         for configured in [configured, desired(3)] {
             assert_eq!(

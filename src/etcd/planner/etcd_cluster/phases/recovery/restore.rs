@@ -75,7 +75,7 @@ fn pending<'a>(state: &ClusterState<'a>) -> Option<Recovery<'a>> {
     // one.
     if let Some(mark) = unfinished
         && mark.trigger.as_deref() != desired.restore_trigger()
-        && !desired.gets_backup()
+        && !desired.restores_backup()
     {
         return Some(Recovery::Blocked(Blocker::UnfinishedRestore {
             backup: mark.backup.clone(),

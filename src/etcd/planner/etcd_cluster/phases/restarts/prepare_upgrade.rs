@@ -17,7 +17,7 @@ const MAX_SNAPSHOT_AGE_MS: i64 = 3_600_000;
 const LAST_MINOR_WITH_V2: u64 = 5;
 
 pub(crate) fn snapshot(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
-    let Some(snapshot) = snapshot_first(state) else { return };
+    let Some(snapshot) = pre_upgrade_snapshot(state) else { return };
     if let Some(former) = &state.desired.change.former_version {
         // Only the configured version's binaries are repaired as drift.
         for (key, binary) in v2_checks(state) {
@@ -59,13 +59,13 @@ pub fn v2_checks<'a>(state: &ClusterState<'a>) -> Vec<(&'a NodeKey, String)> {
 }
 
 /// Takes a snapshot before the first member runs another version, unless a host already has one.
-fn snapshot_first(state: &ClusterState<'_>) -> Option<Step> {
+fn pre_upgrade_snapshot(state: &ClusterState<'_>) -> Option<Step> {
     let desired = state.desired;
     let kept = names::kept(&desired.name, &desired.version);
     let mut nodes = state.nodes();
     let is_in_progress =
         nodes.clone().any(|key| state.version(key).as_ref() == Some(&desired.version));
-    let has_it = |key: &NodeKey| {
+    let has_snapshot = |key: &NodeKey| {
         let host = state.host(key);
         let file = host.and_then(|host| Some((host, host.files.get(&kept)?)));
         file.is_some_and(|(host, file)| {
@@ -79,7 +79,7 @@ fn snapshot_first(state: &ClusterState<'_>) -> Option<Step> {
         })
     };
     let is_due =
-        nodes.clone().any(|key| state.runs_other_version(key)) && !nodes.clone().any(has_it);
+        nodes.clone().any(|key| state.runs_other_version(key)) && !nodes.clone().any(has_snapshot);
     let node = nodes.find(|key| state.is_healthy(key))?;
     is_due.then(|| Step::KeepSnapshot {
         node: node.clone(),

@@ -29,7 +29,7 @@ use crate::{
 
 const DEFRAGMENT: Remedy = Remedy::Relieve(Relief::Defragment);
 
-/// A learner that runs with outdated options may never catch up.
+/// Restarts learners that run with outdated options, because they may never catch up.
 pub(crate) fn learners(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let findings = &*plan.findings();
     for key in findings.nodes() {
@@ -95,7 +95,7 @@ fn is_stale_learner(state: &ClusterState<'_>, findings: &Findings<'_>, key: &Nod
     matches!(state.standing(key), Standing::Learner(_)) && findings.needs_restart(key)
 }
 
-/// Unhealthy members first, the leader last.
+/// Disrupts the members one at a time: unhealthy members first, and the leader last.
 fn one_at_a_time(state: &ClusterState<'_>, mut nodes: Vec<&NodeKey>, plan: &mut Draft<'_>) {
     nodes.sort_by_key(|key| (state.leads(key), state.is_healthy(key), *key));
     for key in nodes {

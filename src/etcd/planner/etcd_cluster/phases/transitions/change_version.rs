@@ -86,10 +86,10 @@ pub fn version_path(state: &ClusterState<'_>) -> Result<Vec<Version>, Diagnostic
         return Ok(vec![configured.clone()]);
     };
     let path = if highest.minor > configured.minor {
-        let mut path = down(highest, configured);
+        let mut path = downgrade_path(highest, configured);
         // A downgrade can be enabled only when all members are present. Until then, a joining
         // member must run the same version as the others.
-        if !is_whole(state) && !has_format_of(state, &path[0]) {
+        if !are_all_healthy(state) && !is_data_readable_by(state, &path[0]) {
             path.insert(0, highest.clone());
         }
         path
@@ -97,9 +97,12 @@ pub fn version_path(state: &ClusterState<'_>) -> Result<Vec<Version>, Diagnostic
         // No member of the old version runs beside the new one, and the old logs are discarded.
         vec![configured.clone()]
     } else {
-        let mut path = up(lowest, highest, configured);
+        let mut path = upgrade_path(lowest, highest, configured);
         // Only a serving member can provide the snapshot that a rollback needs.
-        if path[0].minor > highest.minor && state.is_unavailable() && !state.desired.gets_backup() {
+        if path[0].minor > highest.minor
+            && state.is_unavailable()
+            && !state.desired.restores_backup()
+        {
             path.insert(0, highest.clone());
         }
         path
@@ -142,15 +145,15 @@ fn versions_of<'a>(
         .collect()
 }
 
-fn is_whole(state: &ClusterState<'_>) -> bool {
+fn are_all_healthy(state: &ClusterState<'_>) -> bool {
     state.nodes().all(|key| state.is_healthy(key))
 }
 
 /// Whether this version can read the members' data: one of them runs it or an older one, or the
 /// downgrade to it has taken effect. A refresh and the following apply must get the same result.
-fn has_format_of(state: &ClusterState<'_>, next: &Version) -> bool {
+fn is_data_readable_by(state: &ClusterState<'_>, next: &Version) -> bool {
     let mut members = state.statuses();
-    // A downgrade that has not taken effect yet does not while a member is down.
+    // A pending downgrade cannot take effect while a member is down.
     let line = format!("3.{}", next.minor);
     let is_downgraded = members.any(|etcd| {
         let target = version::plain(&etcd.downgrade_target);
@@ -164,14 +167,14 @@ fn has_format_of(state: &ClusterState<'_>, next: &Version) -> bool {
 
 /// The downgrade path through each minor version, newest first. A patch release that cannot run
 /// beside the next minor version is reached through the newest patch of its own minor version.
-fn down(highest: &Version, desired: &Version) -> Vec<Version> {
-    let is_early = version::line(desired).is_some_and(|line| desired.patch < line.leaves);
-    let between = (desired.minor + u64::from(!is_early)..highest.minor).rev();
+fn downgrade_path(highest: &Version, desired: &Version) -> Vec<Version> {
+    let needs_newest_patch = version::line(desired).is_some_and(|line| desired.patch < line.leaves);
+    let between = (desired.minor + u64::from(!needs_newest_patch)..highest.minor).rev();
     let newest = |minor| version::line(&Version::new(3, minor, 0)).map(Line::newest_version);
     between.filter_map(newest).chain([desired.clone()]).collect()
 }
 
-fn up(lowest: &Version, highest: &Version, desired: &Version) -> Vec<Version> {
+fn upgrade_path(lowest: &Version, highest: &Version, desired: &Version) -> Vec<Version> {
     let mut path = Vec::new();
     let mut at = lowest.clone();
     while at.minor < desired.minor {
@@ -179,10 +182,10 @@ fn up(lowest: &Version, highest: &Version, desired: &Version) -> Vec<Version> {
             break;
         };
         // On 3.6, all members must also compact their log before the first one continues.
-        let writes = line.minor == LAST_MINOR_READING_V2_LOG
+        let needs_log_compaction = line.minor == LAST_MINOR_READING_V2_LOG
             && highest.minor == LAST_MINOR_READING_V2_LOG
             && path.is_empty();
-        if at.patch < line.leaves || writes {
+        if at.patch < line.leaves || needs_log_compaction {
             // A newer provider may have installed a patch release that this one does not know.
             path.push(line.newest_version().max(at.clone()));
         }

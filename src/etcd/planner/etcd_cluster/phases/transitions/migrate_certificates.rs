@@ -60,17 +60,21 @@ fn require_new_certificates(
 pub(crate) fn stages_to_issuer(state: &ClusterState<'_>) -> Vec<Desired> {
     let configured = state.desired.with(|next| next.change.was_kept = false);
     let both = configured.with(|next| next.trust = Trust::Both);
-    let shows_own = |key: &NodeKey| {
+    let presents_new_certificate = |key: &NodeKey| {
         let stem = state.desired.certificate_stem(key, Role::Peer.as_str());
         state.configuration(key).is_some_and(|file| {
-            // etcd reads the file only when it starts. A restart that the last stage owes does not
-            // matter here.
+            // etcd reads the file only when it starts. A restart that is pending for the last stage
+            // does not matter here.
             let is_pending =
                 file.roots() == Some(&both.trusted_path()) && state.requires_restart(key);
             file.peer("cert-file") == Some(&format!("{stem}.crt")) && !is_pending
         })
     };
-    if state.nodes().all(shows_own) { vec![configured] } else { vec![both, configured] }
+    if state.nodes().all(presents_new_certificate) {
+        vec![configured]
+    } else {
+        vec![both, configured]
+    }
 }
 
 /// Points the links to the CA's root, and removes the files that a host no longer needs after the

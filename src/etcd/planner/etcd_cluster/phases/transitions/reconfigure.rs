@@ -35,7 +35,8 @@ pub(crate) fn target(view: &View<Desired>, state: &ClusterState<'_>) -> Desired 
     with_former_health(renewing(state), &view.known)
 }
 
-/// Links switch to the new roots only when the state does, so not while a host is unreachable.
+/// Points the links to the new roots. They must change together with the state, so nothing is
+/// updated while a host is unreachable.
 fn update_links(progress: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt> {
     if state.nodes().any(|key| state.host(key).is_none()) {
         return Ok(Vec::new());

@@ -47,7 +47,7 @@ pub(crate) fn version(_: &Progress<'_>, target: &Convergence, failure: Failure) 
     }
 }
 
-/// The last observation is from before the step that failed.
+/// Observes the hosts before the decision, because the last observation predates the failed step.
 fn observe_then(decision: Decision, observed_as: &Desired, desired: &Desired) -> Vec<Stage> {
     vec![
         Stage::Perform(Task::Observe(Box::new(observed_as.clone()))),
@@ -101,13 +101,13 @@ fn restore_version(progress: &Progress<'_>, state: &ClusterState<'_>) -> Result<
 /// The version to roll a member back to if it failed to start with a new one, while all others
 /// still run the old one.
 pub(crate) fn rollback_version(state: &ClusterState<'_>) -> Option<Version> {
-    let (healthy, sick): (Vec<&NodeKey>, Vec<&NodeKey>) =
+    let (healthy, unhealthy): (Vec<&NodeKey>, Vec<&NodeKey>) =
         state.nodes().partition(|key| state.is_healthy(key));
-    let [sick] = sick.as_slice() else { return None };
+    let [unhealthy] = unhealthy.as_slice() else { return None };
     let others: BTreeSet<Version> = healthy.iter().filter_map(|key| state.version(key)).collect();
     let former = others.first()?.clone();
     let is_canary = others.len() == 1 && former != state.desired.version;
-    (is_canary && !state.runs_other_version(sick)).then_some(former)
+    (is_canary && !state.runs_other_version(unhealthy)).then_some(former)
 }
 
 /// The steps that roll back the join of one of the `joining` nodes after a failed change; empty if

@@ -70,7 +70,7 @@ fn stages(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt
         stages.extend([
             Stage::Perform(Task::InstallRoots(Box::new(overlap.clone()))),
             Stage::Perform(Task::Observe(Box::new(first.clone()))),
-            Stage::decide(refuse_cutting_off, &first),
+            Stage::decide(refuse_unreachable_members, &first),
         ]);
     } else if let Some(former) = &desired.change.former_issuer
         && first.restarts_together()
@@ -81,7 +81,7 @@ fn stages(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt
         stages.extend([
             Stage::Perform(Task::Observe(Box::new(as_before))),
             Stage::decide(refuse_split_brain, &first),
-            Stage::decide(refuse_cutting_off, &first),
+            Stage::decide(refuse_unreachable_members, &first),
         ]);
     }
     stages.extend([
@@ -97,7 +97,10 @@ fn refuse_split_brain(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<
         .map_or_else(|| Ok(Vec::new()), |blocker| Err(Halt::Blocked(Box::new(blocker))))
 }
 
-fn refuse_cutting_off(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt> {
+fn refuse_unreachable_members(
+    _: &Progress<'_>,
+    state: &ClusterState<'_>,
+) -> Result<Vec<Stage>, Halt> {
     check_unreachable_members(state)
         .map_or_else(|| Ok(Vec::new()), |refusal| Err(Halt::Refused(refusal)))
 }
@@ -148,7 +151,7 @@ fn rotate(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt
         stages.extend(purpose(&state.towards(&next)).map(Stage::Note));
         stages.push(Stage::decide(change_version::stages, &next));
         if next.issuer == desired.issuer {
-            // Before any member stops trusting the former CA.
+            // The certificates are verified before any member stops trusting the former CA.
             stages.push(Stage::Perform(Task::VerifyCertificates(Box::new(next))));
         }
     }
@@ -160,7 +163,7 @@ fn purpose(state: &ClusterState<'_>) -> Option<String> {
     let desired = state.desired;
     let issuer = &desired.issuer.name;
     Some(match &desired.change.overlap {
-        Some(Overlap { former, next }) if desired.is_leaving_its_ca() => {
+        Some(Overlap { former, next }) if desired.has_outgoing_issuer() => {
             format!("configure all members to trust both {} and {}", next.name, former.name)
         }
         Some(_) => format!("reissue all certificates from {issuer}, without a restart"),
@@ -174,16 +177,16 @@ fn purpose(state: &ClusterState<'_>) -> Option<String> {
 
 /// Whether members may be serving although the refresh could not query them: it uses the root of
 /// the former CA, and they may present certificates from the next one already.
-pub(crate) fn may_hide_members(state: &ClusterState<'_>) -> bool {
+pub(crate) fn may_have_unobserved_members(state: &ClusterState<'_>) -> bool {
     let desired = state.desired;
     desired.change.exceptions.is_some()
-        && !desired.is_leaving_its_ca()
+        && !desired.has_outgoing_issuer()
         && (!desired.restarts_together() || trusts_only_next(state))
 }
 
 /// No member gets a certificate from the next CA while another one would reject it.
 fn require_both_roots(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt> {
-    if configurations(state)[0].is_leaving_its_ca() {
+    if configurations(state)[0].has_outgoing_issuer() {
         return Err(Halt::Blocked(Box::new(Blocker::BothRootsNotTrusted)));
     }
     Ok(Vec::new())
@@ -196,7 +199,7 @@ pub(crate) fn clean_up(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec
         // Links do not need the text of the root.
         let mut items = prepared(state.desired, key, "");
         items.retain(|item| matches!(item, Item::Link { .. }));
-        items.extend(left_behind(state.desired));
+        items.extend(obsolete_files(state.desired));
         (key.clone(), items)
     };
     let answering = state.nodes().filter(|key| state.host(key).is_some());
@@ -226,7 +229,7 @@ fn check_unreachable_members(state: &ClusterState<'_>) -> Option<Diagnostic> {
 }
 
 /// The files that hosts no longer need after the rotation.
-fn left_behind(desired: &Desired) -> Vec<Item> {
+fn obsolete_files(desired: &Desired) -> Vec<Item> {
     let Some(overlap) = overlap(desired) else {
         // Former `trusted_roots` stay: backups and clients name that file until they are applied
         // too.

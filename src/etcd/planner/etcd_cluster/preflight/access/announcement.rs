@@ -12,7 +12,7 @@ pub(crate) fn announce(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diag
     let before = view.before.as_ref();
     let desired = &view.desired;
     let new = desired.access();
-    if let Some(flaw) = new.flaw() {
+    if let Some(flaw) = new.combination_warning() {
         diagnostics.push(flaw);
     }
     // A new cluster is compared with one that admits only its own clients.
@@ -34,7 +34,7 @@ pub(crate) fn announce(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diag
             continue;
         }
         let was = match caller {
-            // Other CAs have signed other certificates.
+            // With another CA or other roots, these callers hold other certificates than before.
             Caller::Nameless | Caller::NeighbourClient | Caller::NeighbourMember
                 if has_other_ca || has_other_roots =>
             {
@@ -95,7 +95,7 @@ pub(crate) fn announce(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diag
         .hint(hints.join(" "));
 }
 
-/// A caller's access beyond what [`Caller::Anonymous`] already stands for.
+/// A caller's access, except what it shares with [`Caller::Anonymous`].
 fn own_access(policy: AccessPolicy, caller: Caller) -> Access {
     match policy.of(caller) {
         Access::MustLogIn if !matches!(caller, Caller::Anonymous | Caller::HttpClient) => {

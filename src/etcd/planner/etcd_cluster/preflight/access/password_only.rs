@@ -119,7 +119,8 @@ pub fn check_snapshot(desired: &Desired, has_authentication: bool) -> Option<Dia
     })
 }
 
-/// These are not errors, which would block the apply that repairs the cluster.
+/// The problems of password-only mode. They are not errors, because an error would block the apply
+/// that repairs the cluster.
 pub(crate) fn problems(state: &ClusterState<'_>) -> Vec<Problem> {
     let desired = state.desired;
     let mut found = Vec::new();

@@ -51,7 +51,7 @@ impl RestoredAccess {
         Some(Diagnostic::warning(summary, detail).with_hint(hint))
     }
 
-    /// Sentences for the plan.
+    /// Describes, for the plan, which users, roles and revocations apply after the restore.
     pub fn describe(self, desired: &Desired) -> String {
         let rules = match self.saved_ms {
             _ if desired.keeps_rules() && self.is_enabled_now => {

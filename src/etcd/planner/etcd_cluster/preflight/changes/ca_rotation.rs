@@ -5,7 +5,7 @@ use model::Diagnostics;
 
 use crate::{
     etcd_cluster::{
-        change::{Desired, ca_rotation::BOTH},
+        change::{Desired, ca_rotation::OVERLAP_BUNDLE_SUFFIX},
         phases::transitions::rotate_ca::configurations,
         preflight::View,
         spec::{config::Config, trust::Trust},
@@ -20,13 +20,13 @@ use crate::{
 /// one. If a quorum trusts the configured CA, that member is behind instead: its host was down
 /// during the rotation. An empty host trusts no CA, so it then suffices that half of the remaining
 /// members do.
-pub(crate) fn is_ahead(state: &ClusterState<'_>) -> bool {
+pub(crate) fn has_unfinished_rotation(state: &ClusterState<'_>) -> bool {
     let desired = state.desired;
     let path = |key: &NodeKey| peer_roots(state, key);
     let paths: Vec<String> = state.nodes().filter_map(path).collect();
     let is_own = |path: &&String| **path == desired.issuer.root_path();
     let own = paths.iter().filter(is_own).count();
-    let differs_from = |path: &String| !is_own(&path) && !path.ends_with(BOTH);
+    let is_other_ca = |path: &String| !is_own(&path) && !path.ends_with(OVERLAP_BUNDLE_SUFFIX);
     let is_empty = |key: &&NodeKey| {
         state.host(key).is_some_and(|host| host.owner.is_none())
             && state.configuration(key).is_none()
@@ -38,7 +38,7 @@ pub(crate) fn is_ahead(state: &ClusterState<'_>) -> bool {
     desired.change.former_issuer.is_none()
         && !is_behind
         && own < Quorum::of(desired.nodes.len()).size()
-        && paths.iter().any(differs_from)
+        && paths.iter().any(is_other_ca)
 }
 
 /// Refuses to issue certificates from the new CA while a member may not have loaded
@@ -91,7 +91,7 @@ pub(crate) fn warn(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     };
     let former = desired.change.former_issuer.as_ref();
     let former = former.map_or("the previous CA", |former| former.name.as_str());
-    if exceptions.is_together {
+    if exceptions.is_full_restart {
         if !state.is_unavailable() {
             warn_of_full_restart(desired, former, diagnostics);
         }

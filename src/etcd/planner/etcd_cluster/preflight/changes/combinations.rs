@@ -39,7 +39,7 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, diagnostics: &mut Diagn
             )
             .hint("Restore the previous value, or create a second cluster and migrate the data.");
     }
-    for (attribute, path) in prior.directories.other_than(&desired.directories) {
+    for (attribute, path) in prior.directories.differences_from(&desired.directories) {
         diagnostics
             .error(
                 attribute,

@@ -56,8 +56,8 @@ pub(crate) fn check(before: &Desired, desired: &Desired, diagnostics: &mut Diagn
     let replaced = former.len().min(joining.nodes.len());
     let tolerance = Quorum::of(before.nodes.len()).fault_tolerance();
     let is_named = |key: &NodeKey| desired.nodes[key].machine.is_some();
-    let are_there = moves.len() == replaced && moves.iter().all(is_named);
-    if replaced > tolerance.max(1) && !are_there && !forces_new_cluster(before, desired) {
+    let are_machines_named = moves.len() == replaced && moves.iter().all(is_named);
+    if replaced > tolerance.max(1) && !are_machines_named && !forces_new_cluster(before, desired) {
         diagnostics
             .error(
                 NODES,

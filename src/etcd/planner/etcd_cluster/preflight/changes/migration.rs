@@ -12,7 +12,7 @@ use crate::{
         state::{
             cluster::ClusterState,
             old_cluster::{
-                attribute_in_home, has_joined, join_obstacle, may_have_old_members,
+                attribute_in_default_data_dir, has_joined, join_obstacle, may_have_old_members,
                 may_mix_versions,
             },
         },
@@ -81,7 +81,8 @@ pub(crate) fn check_creation(_: &View, state: &ClusterState<'_>, diagnostics: &m
     warn_of_mixed_versions(state, diagnostics);
 }
 
-/// The helper withholds these requests, but cannot stop other clients from sending them.
+/// Warns about requests that harm etcd 3.4 members. The helper does not send them, but cannot stop
+/// other clients from sending them.
 fn warn_of_mixed_versions(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     if may_mix_versions(state) {
         diagnostics
@@ -112,7 +113,7 @@ fn check_directories(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
         let Some(path) = paths.find(|path| host.files.contains_key(path)) else {
             continue;
         };
-        if let Some(attribute) = attribute_in_home(state.desired) {
+        if let Some(attribute) = attribute_in_default_data_dir(state.desired) {
             diagnostics
                 .error(
                     attribute,

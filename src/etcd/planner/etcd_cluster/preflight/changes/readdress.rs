@@ -34,8 +34,9 @@ const ONE_AT_A_TIME: &str = "Members are reached at their old addresses until ea
                              updated. Apply the new ports and addresses first, then this change. \
                              Nothing was changed.";
 
-/// Refuses other members together with new ports or addresses. Only a lost host may go while
-/// machines have lost their addresses, because neither change can finish without the other.
+/// Refuses a membership change together with new ports or addresses. Only a lost host may be
+/// removed while machines have lost their addresses, because neither change can finish without the
+/// other.
 pub(crate) fn refuse_other_members(
     before: &Desired,
     state: &ClusterState<'_>,
@@ -132,7 +133,7 @@ pub(crate) fn refuse_duplicates(state: &ClusterState<'_>, diagnostics: &mut Diag
 }
 
 /// Explains why members could not reach each other at their new addresses, with a hint.
-fn connectivity_problem(state: &ClusterState<'_>) -> Option<(String, String)> {
+fn connectivity_fault(state: &ClusterState<'_>) -> Option<(String, String)> {
     if state.desired.change.former_places.is_empty() {
         return None;
     }
@@ -150,14 +151,14 @@ fn connectivity_problem(state: &ClusterState<'_>) -> Option<(String, String)> {
 /// Only warns at plan time, because the same apply may still open the firewall.
 pub(crate) fn warn(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let Some(places) = &view.answers.port_probes else { return };
-    if let Some((why, hint)) = connectivity_problem(&ClusterState::new(&view.desired, places)) {
+    if let Some((why, hint)) = connectivity_fault(&ClusterState::new(&view.desired, places)) {
         diagnostics.warning(Config::PEER_PORT, "Members will not reach each other", why).hint(hint);
     }
 }
 
 /// Refuses to restart the first member at an address that the others cannot reach.
 pub(crate) fn refuse(_: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
-    if let Some((why, hint)) = connectivity_problem(state) {
+    if let Some((why, hint)) = connectivity_fault(state) {
         diagnostics
             .error(
                 Config::PEER_PORT,

@@ -9,7 +9,7 @@ use crate::{
         names::HOME,
         phases::members::move_data::MIN_MEMBERS_TO_MOVE,
         spec::config::Config,
-        state::{cluster::ClusterState, old_cluster::attribute_in_home},
+        state::{cluster::ClusterState, old_cluster::attribute_in_default_data_dir},
     },
     host::{
         debian_package::{self, SAFE_DATA_DIR},
@@ -109,7 +109,7 @@ pub(crate) fn warn_of_package(state: &ClusterState<'_>, diagnostics: &mut Diagno
     if hosts.is_empty() {
         return;
     }
-    let Some(attribute) = attribute_in_home(desired) else { return };
+    let Some(attribute) = attribute_in_default_data_dir(desired) else { return };
     diagnostics
         .warning(
             attribute,
@@ -137,14 +137,14 @@ fn is_secure(found: &FileFact) -> bool {
     found.kind == FileKind::Directory && found.user == "root" && found.mode & 0o023 == 0o001
 }
 
-/// Reports what is above `bin_dir`, `config_dir` and `certificate_dir`, and belongs to someone
-/// else. It is an error only for a new cluster.
+/// Reports insecure ancestors of `bin_dir`, `config_dir` and `certificate_dir`. That is an error
+/// only for a new cluster.
 pub(crate) fn check_ancestors(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
     for (key, node) in &desired.nodes {
         let Some(host) = state.host(key) else { continue };
         for (attribute, path) in desired.ancestors_of_directories() {
-            // As `/usr/local` is on ostree systems.
+            // A link that root owns is accepted, because `/usr/local` is one on ostree systems.
             let is_roots_link =
                 |found: &FileFact| found.kind == FileKind::Link && found.user == "root";
             if host.files.get(path).is_none_or(|found| is_secure(found) || is_roots_link(found)) {

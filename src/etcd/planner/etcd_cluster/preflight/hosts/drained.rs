@@ -8,7 +8,8 @@ use crate::{
     problem::{Action, Problem, ProblemKind},
 };
 
-/// A refresh only warns about them, because the drain may end before the apply.
+/// One problem for each drained host. A refresh only warns about them, because the drain may end
+/// before the apply.
 pub(crate) fn problems(state: &ClusterState<'_>) -> Vec<Problem> {
     let problem = |key| {
         let host = &state.desired.nodes[key].host;
@@ -26,7 +27,8 @@ pub(crate) fn problems(state: &ClusterState<'_>) -> Vec<Problem> {
     state.nodes().filter(|key| state.is_drained(key)).map(problem).collect()
 }
 
-/// An update of the timers' helper takes no lock and restarts nothing, so it may proceed.
+/// Refuses a change while a host is drained. An update of the timers' helper takes no lock and
+/// restarts nothing, so it may proceed.
 pub(crate) fn refuse(view: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     if !is_only_step(view) {
         let mut drains = state.desired.warnings(problems(state));

@@ -12,13 +12,11 @@ use crate::{
 };
 
 impl ClusterState<'_> {
-    /// The number of hosts that it can lose, if it would not survive the additional loss of these
-    /// hosts.
+    /// The cluster's fault tolerance, if it would not survive the additional loss of `lost_nodes`.
     pub(crate) fn tolerance_exceeded_by(&self, lost_nodes: &[String]) -> Option<usize> {
         let quorum = Quorum::of(self.desired.nodes.len());
-        let (lost, left): (Vec<&NodeKey>, Vec<&NodeKey>) = self
-            .nodes()
-            .partition(|key| lost_nodes.iter().any(|lost_nodes| lost_nodes == key.as_str()));
+        let (lost, left): (Vec<&NodeKey>, Vec<&NodeKey>) =
+            self.nodes().partition(|key| lost_nodes.iter().any(|lost| lost == key.as_str()));
         // Without quorum no member is healthy, and any copy of the data may be the last one.
         // The data of a member that has been removed, as by an interrupted scale-down, is of no
         // use.

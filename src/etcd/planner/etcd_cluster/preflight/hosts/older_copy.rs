@@ -12,8 +12,8 @@ use crate::{
     etcd_cluster::{
         change::nodes::forces_new_cluster,
         copies::{
-            Advice, Copies, DataCopy, Place, Revision, doubts, find_database, old_directories,
-            uncompared_backups,
+            Advice, Copies, DataCopy, Place, Revision, find_database, old_directories,
+            recovery_warning, uncompared_backups,
         },
         preflight::View,
         spec::config::Config,
@@ -21,7 +21,7 @@ use crate::{
     },
 };
 
-/// For a forced new cluster or a restore in place, of a cluster that has no quorum.
+/// Checks a forced new cluster or an in-place restore of a cluster that has no quorum.
 pub(crate) fn check_change(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let Some((before, restore)) = view.before.as_ref().zip(view.desired.restore.as_ref()) else {
         return;
@@ -38,7 +38,7 @@ pub(crate) fn check_change(view: &View, _: &ClusterState<'_>, diagnostics: &mut 
             _ => false,
         };
         copies.all.iter().find(is_source).cloned()
-    } else if view.desired.gets_backup() {
+    } else if view.desired.restores_backup() {
         selected_backup(view)
     } else {
         None
@@ -55,14 +55,14 @@ pub(crate) fn check_change(view: &View, _: &ClusterState<'_>, diagnostics: &mut 
         );
     }
     let mut copies = copies.clone();
-    // The block selects the backup, also an earlier one.
+    // The `restore` block may select an earlier backup, so other backups are not compared with it.
     copies.all.retain(|copy| chosen.place != Place::Selected || copy.node().is_some());
     let Some(mut warning) = warning(view, &copies, &chosen) else { return };
     let may_be_newer = |other: &DataCopy| {
         let is_unknown =
             other.revision.known().is_none() && matches!(other.place, Place::Bucket(_));
         let is_current = !matches!(other.place, Place::SetAside { .. } | Place::Unreachable(_));
-        is_unknown || (is_current && copies.reach(other) > copies.reach(&chosen))
+        is_unknown || (is_current && copies.position(other) > copies.position(&chosen))
     };
     if copies.all.iter().any(may_be_newer) {
         warning = warning.with_hint(advice.texts().1);
@@ -70,7 +70,7 @@ pub(crate) fn check_change(view: &View, _: &ClusterState<'_>, diagnostics: &mut 
     diagnostics.push(warning);
 }
 
-/// For a recovery on hosts that no longer have the cluster.
+/// Checks a recovery on hosts that no longer have the cluster.
 pub(crate) fn check_creation(view: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = &view.desired;
     let Some(restore) = &desired.restore else { return };
@@ -110,7 +110,7 @@ pub(crate) fn check_creation(view: &View, state: &ClusterState<'_>, diagnostics:
 }
 
 fn warning(view: &View, copies: &Copies, chosen: &DataCopy) -> Option<Diagnostic> {
-    let (summary, detail) = doubts(copies, chosen)?;
+    let (summary, detail) = recovery_warning(copies, chosen)?;
     let warning = Diagnostic::warning(format!("Cluster {}: {summary}", view.desired.name), detail);
     Some(warning.at(Config::RESTORE.member(RestoreConfig::FROM)))
 }

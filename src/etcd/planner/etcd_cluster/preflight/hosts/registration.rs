@@ -2,12 +2,13 @@
 
 use crate::{etcd_cluster::change::Desired, pki::issuer::Issuer};
 
-/// What a completed change leaves to do in a CA's registry.
+/// The update that a CA's registry needs after a completed change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Registration {
     Current,
-    /// A recovery without the state probes the nodes that the CA has recorded, and a CA on new
-    /// hosts may have been restored from a backup that lacks the cluster.
+    /// The cluster must be registered again. A recovery without the state probes the nodes that the
+    /// CA has recorded, and a CA on new hosts may have been restored from a backup that lacks the
+    /// cluster.
     Enter,
     /// The new CA has registered the cluster by signing. The former one must release its name.
     LeaveFormerCa,

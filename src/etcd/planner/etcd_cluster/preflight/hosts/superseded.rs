@@ -42,7 +42,7 @@ pub(crate) fn check_change(view: &View, state: &ClusterState<'_>, diagnostics: &
     let staying = || state.nodes().filter(|key| !view.joining.contains(*key));
     let is_earlier = |key: &NodeKey| Some(relation(state.host(key)?, own)? == Relation::Earlier);
     if !view.stores_settings_only
-        && !view.desired.gets_backup()
+        && !view.desired.restores_backup()
         && staying().filter_map(is_earlier).all(|is_earlier| is_earlier)
         && staying().any(|key| state.is_healthy(key) && is_earlier(key).is_some())
     {

@@ -22,7 +22,7 @@ fn is_wiped(before: &Desired, known: &Observed) -> bool {
 }
 
 /// Whether a backup is to replace all nodes of `before`.
-fn is_declared(before: &Desired, desired: &Desired, known: &Observed) -> bool {
+fn is_total_loss_declared(before: &Desired, desired: &Desired, known: &Observed) -> bool {
     let Some(restore) = desired.restore.as_ref().filter(|restore| restore.selects_backup()) else {
         return false;
     };
@@ -34,7 +34,7 @@ fn is_declared(before: &Desired, desired: &Desired, known: &Observed) -> bool {
 
 /// Refuses to repeat a recovery that has reached quorum on both previous and new hosts, and returns
 /// whether it did. The previous hosts then list the configured nodes, which the state lacks.
-pub(crate) fn refuses_unsaved(
+pub(crate) fn refuses_unsaved_recovery(
     before: &Desired,
     desired: &Desired,
     known: &Observed,
@@ -52,7 +52,7 @@ pub(crate) fn refuses_unsaved(
             && listed.eq(hosts.iter().copied())
     };
     let is_unsaved = loses_all
-        && !is_left_over(before, desired)
+        && !is_restore_block_stale(before, desired)
         && !before.leaving(desired).is_empty()
         && before.nodes.keys().filter_map(|key| known.manifest(key)).any(has_recovered);
     if is_unsaved {
@@ -72,15 +72,16 @@ pub(crate) fn refuses_unsaved(
     is_unsaved
 }
 
-/// A block that remains from an earlier recovery is no consent to another one.
-fn is_left_over(before: &Desired, desired: &Desired) -> bool {
+/// Whether the `restore` block is unchanged. A block that remains from an earlier recovery does not
+/// authorize another one.
+fn is_restore_block_stale(before: &Desired, desired: &Desired) -> bool {
     let blocks = before.restore.as_ref().zip(desired.restore.as_ref());
     blocks.is_some_and(|(before, desired)| before.is_same_request(desired))
 }
 
 pub(crate) fn is_accepted(before: &Desired, desired: &Desired, known: &Observed) -> bool {
-    is_declared(before, desired, known)
-        && !is_left_over(before, desired)
+    is_total_loss_declared(before, desired, known)
+        && !is_restore_block_stale(before, desired)
         && survivors(before, known).is_empty()
 }
 
@@ -93,9 +94,9 @@ pub(crate) fn check(
     diagnostics: &mut Diagnostics,
 ) {
     let name = &before.name;
-    let is_declared = is_declared(before, desired, known);
+    let is_total_loss_declared = is_total_loss_declared(before, desired, known);
     let state = ClusterState::new(before, known);
-    if is_declared && !is_left_over(before, desired) {
+    if is_total_loss_declared && !is_restore_block_stale(before, desired) {
         for mut refusal in refuse_survivors(before, known).0 {
             if state.is_unavailable() {
                 let (list, steps) = Advice::of(&state, &[]).texts();
@@ -107,7 +108,7 @@ pub(crate) fn check(
             }
             diagnostics.push(refusal);
         }
-    } else if is_declared && survivors(before, known).is_empty() {
+    } else if is_total_loss_declared && survivors(before, known).is_empty() {
         diagnostics
             .error(
                 Config::RESTORE.member(RestoreConfig::FROM),

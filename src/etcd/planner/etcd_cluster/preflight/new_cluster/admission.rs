@@ -25,7 +25,7 @@ use crate::{
         state::{
             cluster::ClusterState,
             hosts::{
-                machines::{clone, duplicate_machine},
+                machines::{duplicate_machine, report_clones},
                 root_certificate::check_root,
             },
             network::{port_conflict, reachability, resolution},
@@ -54,7 +54,7 @@ pub(crate) fn admit(state: &ClusterState<'_>, id: Option<&str>, diagnostics: &mu
             continue;
         };
         match duplicate_machine(state, key, host, &mut machines) {
-            Some(Misplaced::Clone(other)) => clone(state, (&other, key), diagnostics),
+            Some(Misplaced::Clone(other)) => report_clones(state, (&other, key), diagnostics),
             Some(Misplaced::Shared { other, id }) => {
                 let cause = format!(
                     "Nodes \"{other}\" and \"{key}\" point to the same machine (machine ID {id})."

@@ -18,7 +18,7 @@ use crate::{
     units::size,
 };
 
-/// Pins the directory by its revision, and describes what it returns.
+/// Pins the directory by its revision, and warns about what the restore will contain.
 pub fn plan_disk_restore(
     stage: Stage,
     source: &DiskSource,

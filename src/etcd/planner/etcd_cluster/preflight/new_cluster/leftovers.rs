@@ -79,8 +79,8 @@ impl Leftover {
     }
 }
 
-/// Warns about leftovers that will be removed, or refuses if they may hold data. `answers.leftover_members` has
-/// the results of probing each host at [`Leftover::reach`].
+/// Warns about leftovers that will be removed, or refuses if they may hold data.
+/// `answers.leftover_members` has the results of probing each host at [`Leftover::reach`].
 pub(crate) fn check_leftovers(
     view: &View,
     state: &ClusterState<'_>,

@@ -11,14 +11,14 @@ pub(crate) fn is_leftover_member(state: &ClusterState<'_>, key: &NodeKey) -> boo
     let Some(manifest) = manifest.filter(|manifest| manifest.bootstrapped) else {
         return false;
     };
-    let is_without = |address: &String| {
+    let lacks_cluster = |address: &String| {
         let mut nodes = state.desired.nodes.iter();
         let node = nodes.find(|(_, node)| node.address.to_string() == *address);
         let host = node.and_then(|(key, _)| state.host(key));
-        let differs_from = |id: &String| *id != manifest.id;
-        host.is_some_and(|host| host.owner.as_ref().is_none_or(|owner| differs_from(&owner.id)))
+        let is_other_cluster = |id: &String| *id != manifest.id;
+        host.is_some_and(|host| host.owner.as_ref().is_none_or(|owner| is_other_cluster(&owner.id)))
     };
     let nodes = &manifest.nodes;
-    let without = nodes.iter().filter(|(_, _, address, _)| is_without(address));
+    let without = nodes.iter().filter(|(_, _, address, _)| lacks_cluster(address));
     nodes.len() - without.count() < Quorum::of(nodes.len()).size()
 }

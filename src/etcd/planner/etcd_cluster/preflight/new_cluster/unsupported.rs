@@ -43,11 +43,14 @@ pub(crate) fn check_settings(view: &View, _: &ClusterState<'_>, diagnostics: &mu
     }
     for mut fault in faults(desired).0 {
         // A cluster that is being taken over already runs this version.
-        let is_found = before.is_none()
+        let is_adopted_version = before.is_none()
             && desired.trust == Trust::Kept
             && fault.path == Config::VERSION.into();
-        fault.severity =
-            if is_found || existing.contains(&fault) { Severity::Warning } else { Severity::Error };
+        fault.severity = if is_adopted_version || existing.contains(&fault) {
+            Severity::Warning
+        } else {
+            Severity::Error
+        };
         diagnostics.0.push(fault);
     }
 }

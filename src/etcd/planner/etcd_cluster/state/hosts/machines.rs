@@ -28,9 +28,9 @@ pub(crate) fn check_machines(
     diagnostics: &mut Diagnostics,
 ) {
     let desired = state.desired;
-    for (key, why) in reasons(state, before) {
+    for (key, why) in misplaced_nodes(state, before) {
         if let Misplaced::Clone(other) = &why {
-            clone(state, (other, key), diagnostics);
+            report_clones(state, (other, key), diagnostics);
             continue;
         }
         if matches!(NodeIdentity::of(key, &state.observed), NodeIdentity::Cloned(_))
@@ -39,7 +39,7 @@ pub(crate) fn check_machines(
             // `refuse_clones` reports it.
             continue;
         }
-        if is_leftover(state, before, key) {
+        if has_leftover_files(state, before, key) {
             let host = &desired.nodes[key].host;
             let summary = format!("Host {host} still has files of another node");
             let detail = format!(
@@ -68,10 +68,13 @@ pub(crate) fn wrong_machine(state: &ClusterState<'_>, before: &Observed) -> Vec<
         node: Location::of(state.desired, key),
         why,
     };
-    reasons(state, before).into_iter().map(blocker).collect()
+    misplaced_nodes(state, before).into_iter().map(blocker).collect()
 }
 
-fn reasons<'a>(state: &'a ClusterState<'_>, before: &Observed) -> Vec<(&'a NodeKey, Misplaced)> {
+fn misplaced_nodes<'a>(
+    state: &'a ClusterState<'_>,
+    before: &Observed,
+) -> Vec<(&'a NodeKey, Misplaced)> {
     let mut machines: BTreeMap<&str, &NodeKey> = state
         .nodes()
         .filter(|key| NodeIdentity::of(key, &state.observed) == NodeIdentity::Same)
@@ -101,7 +104,7 @@ fn reasons<'a>(state: &'a ClusterState<'_>, before: &Observed) -> Vec<(&'a NodeK
 
 /// Whether the host has files of a node that was reverted, or removed while the host was
 /// unreachable.
-fn is_leftover(state: &ClusterState<'_>, before: &Observed, key: &NodeKey) -> bool {
+fn has_leftover_files(state: &ClusterState<'_>, before: &Observed, key: &NodeKey) -> bool {
     let is_elsewhere =
         |node| before.machine(node).is_some_and(|id| Some(id) != state.observed.machine(key));
     matches!(NodeIdentity::of(key, &state.observed), NodeIdentity::Foreign(_))
@@ -137,7 +140,7 @@ pub(crate) fn duplicate_machine<'a>(
 }
 
 /// Reports, on the second node, that two hosts are clones of one disk.
-pub(crate) fn clone(
+pub(crate) fn report_clones(
     state: &ClusterState<'_>,
     (one, other): (&NodeKey, &NodeKey),
     diagnostics: &mut Diagnostics,
@@ -177,8 +180,8 @@ fn moved(
 
 fn other_machine(key: &NodeKey, host: &HostFacts, before: &Observed) -> Option<Misplaced> {
     let known = before.machine(key)?;
-    let differs_from = !host.machine_id.is_empty() && known != host.machine_id;
-    differs_from
+    let is_other_machine = !host.machine_id.is_empty() && known != host.machine_id;
+    is_other_machine
         .then(|| Misplaced::OtherId { id: host.machine_id.clone(), known: known.to_owned() })
 }
 

@@ -85,9 +85,9 @@ pub(crate) fn ca_firewall_advice(state: &ClusterState<'_>, key: &NodeKey) -> Opt
     (!firewalls.is_empty()).then(|| firewall::advice(hosts, &[state.desired.issuer.port]))
 }
 
-/// The summary and detail to report if the CA has, or would be recreated with, a root that the
-/// members do not trust. This blocks changes but must not fail the plan, so that the cluster can
-/// still be destroyed.
+/// The diagnostic to report if the CA has, or would be recreated with, a root that the members do
+/// not trust. This blocks changes but must not fail the plan, so that the cluster can still be
+/// destroyed.
 pub(crate) fn reissued(before: &Desired, configured: &Desired) -> Option<Diagnostic> {
     let trusted = before.issuer.fingerprint.as_deref()?;
     let name = &configured.issuer.name;

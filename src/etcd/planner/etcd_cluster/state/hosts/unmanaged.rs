@@ -26,7 +26,7 @@ pub(crate) fn forgotten<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
 
 /// Nodes whose host has only their data directory, typically after a reinstall that kept the data
 /// disk.
-pub(crate) fn orphaned<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
+pub(crate) fn nodes_with_orphaned_data<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
     let is_orphaned = |key: &&NodeKey| {
         state.host(key).is_some_and(|host| {
             let data = host.files.get(&state.desired.paths(key).data);
@@ -61,13 +61,16 @@ mod tests {
             file.owner.clear();
         }
         assert_eq!(forgotten(&ClusterState::new(&desired, &facts)), [&key("3")]);
-        assert_eq!(orphaned(&ClusterState::new(&desired, &facts)), [] as [&NodeKey; 0]);
+        assert_eq!(
+            nodes_with_orphaned_data(&ClusterState::new(&desired, &facts)),
+            [] as [&NodeKey; 0]
+        );
         // The host was reinstalled and kept its data disk.
         let host = host_mut(&mut facts, "3");
         let data = desired.paths(&key("3")).data;
         host.files.retain(|path, _| *path == data);
         host.files.get_mut(&data).expect("data").populated = true;
         assert_eq!(forgotten(&ClusterState::new(&desired, &facts)), [] as [&NodeKey; 0]);
-        assert_eq!(orphaned(&ClusterState::new(&desired, &facts)), [&key("3")]);
+        assert_eq!(nodes_with_orphaned_data(&ClusterState::new(&desired, &facts)), [&key("3")]);
     }
 }

@@ -83,7 +83,7 @@ pub struct Manifest {
 
 /// The manifest fields that the steps of a change update.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Noted {
+pub(crate) struct NotedFields {
     /// As [`Manifest::started_with`].
     pub(crate) started_with: String,
     /// As [`Manifest::restart_trigger`].
@@ -114,8 +114,8 @@ impl Manifest {
         ClusterIdentity::new(&self.id, self.incarnation)
     }
 
-    pub(crate) fn noted(&self) -> Noted {
-        Noted {
+    pub(crate) fn noted(&self) -> NotedFields {
+        NotedFields {
             started_with: self.started_with.clone(),
             restart_trigger: self.restart_trigger.clone(),
             bootstrapped: self.bootstrapped,
@@ -130,7 +130,7 @@ impl Manifest {
         }
     }
 
-    pub(crate) fn new(desired: &Desired, node: &NodeKey, noted: &Noted) -> Self {
+    pub(crate) fn new(desired: &Desired, node: &NodeKey, noted: &NotedFields) -> Self {
         let nodes = desired.nodes.iter().map(|(key, node)| {
             (key.clone(), node.host.clone(), node.address.to_string(), node.advertise.clone())
         });

@@ -28,7 +28,7 @@ pub(crate) fn standing<'a>(
     let Some(members) = observed.members() else {
         return Standing::Unknown;
     };
-    match members.iter().find(|member| is_of(desired, observed, key, member)) {
+    match members.iter().find(|member| belongs_to_node(desired, observed, key, member)) {
         None => Standing::Absent,
         Some(member) if member.is_learner => Standing::Learner(member),
         Some(member) => Standing::Voter(member),
@@ -38,11 +38,11 @@ pub(crate) fn standing<'a>(
 /// Whether an entry has the peer URL of any node.
 pub(crate) fn is_of_node(desired: &Desired, member: &MemberFact) -> bool {
     let mut keys = desired.nodes.keys();
-    keys.any(|key| is_named(desired, key, member))
+    keys.any(|key| has_peer_url_of(desired, key, member))
 }
 
 /// Whether an entry has the peer URL that a node has, or had before this change.
-fn is_named(desired: &Desired, key: &NodeKey, member: &MemberFact) -> bool {
+fn has_peer_url_of(desired: &Desired, key: &NodeKey, member: &MemberFact) -> bool {
     let Some(node) = desired.nodes.get(key) else {
         return false;
     };
@@ -63,10 +63,10 @@ pub(crate) fn listed_former<'a>(
 ) -> Vec<(&'a Former, &'a MemberFact)> {
     let members = observed.members().unwrap_or_default();
     let entry = |former: &'a Former| {
-        let is_it = |member: &&MemberFact| {
+        let is_entry_of_former = |member: &&MemberFact| {
             member.peer_urls.contains(&former.peer_url) && !is_of_node(desired, member)
         };
-        Some((former, members.iter().find(is_it)?))
+        Some((former, members.iter().find(is_entry_of_former)?))
     };
     desired.change.former.iter().filter_map(entry).collect()
 }
@@ -99,7 +99,8 @@ fn members_without_node<'a>(desired: &Desired, observed: &'a Observed) -> Vec<&'
         .flatten()
         .filter(|member| {
             let mut nodes = desired.nodes.keys();
-            !is_former(desired, member) && !nodes.any(|key| is_of(desired, observed, key, member))
+            !is_former(desired, member)
+                && !nodes.any(|key| belongs_to_node(desired, observed, key, member))
         })
         .collect()
 }
@@ -109,8 +110,13 @@ pub(crate) fn label(member: &MemberFact) -> String {
     format!("member {:x} ({})", member.id, member.peer_urls.join(", "))
 }
 
-fn is_of(desired: &Desired, observed: &Observed, key: &NodeKey, member: &MemberFact) -> bool {
-    if is_named(desired, key, member) {
+fn belongs_to_node(
+    desired: &Desired,
+    observed: &Observed,
+    key: &NodeKey,
+    member: &MemberFact,
+) -> bool {
+    if has_peer_url_of(desired, key, member) {
         return true;
     }
     // The new machine of a node may have a copy of its former member's disk.
@@ -122,7 +128,7 @@ fn is_of(desired: &Desired, observed: &Observed, key: &NodeKey, member: &MemberF
     let answers = observed.member(key).is_some_and(|etcd| etcd.member_id == member.id);
     // A recorded URL is stale if the node has another member by now.
     let mut listed = observed.members().into_iter().flatten();
-    let is_noted = !listed.any(|other| is_named(desired, key, other))
+    let is_noted = !listed.any(|other| has_peer_url_of(desired, key, other))
         && member.peer_urls.iter().any(|url| observed.is_recorded_peer_url(key, url));
     answers || is_noted || is_written(desired, observed, key, member)
 }

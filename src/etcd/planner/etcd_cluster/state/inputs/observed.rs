@@ -150,7 +150,7 @@ impl Observed {
     /// The facts expected after members are removed, for forecasting the rest of a plan.
     pub(crate) fn without_members(&self, leaves: impl Fn(u64) -> bool) -> Self {
         let mut after = self.clone();
-        for etcd in after.answers_mut() {
+        for etcd in after.responses_mut() {
             etcd.members.retain(|member| !leaves(member.id));
             etcd.reachable &= !leaves(etcd.member_id);
         }
@@ -158,7 +158,7 @@ impl Observed {
     }
 
     /// Mutable access to the members' responses.
-    pub(crate) fn answers_mut(&mut self) -> impl Iterator<Item = &mut EtcdFact> {
+    pub(crate) fn responses_mut(&mut self) -> impl Iterator<Item = &mut EtcdFact> {
         let hosts = self.hosts.values_mut().filter_map(|fact| match fact {
             Fact::Known(host) => Some(host),
             Fact::Unknown(_) => None,
@@ -183,7 +183,7 @@ impl Observed {
     #[must_use]
     pub fn without_leader(&self) -> Self {
         let mut observed = self.clone();
-        for etcd in observed.answers_mut().filter(|etcd| etcd.leader_id != 0) {
+        for etcd in observed.responses_mut().filter(|etcd| etcd.leader_id != 0) {
             // Inverting the ID preserves agreement between members, and matches no member.
             etcd.leader_id = !etcd.leader_id;
         }

@@ -35,14 +35,15 @@ impl Voters {
                     observed.member(key).is_some_and(|etcd| etcd.member_id == member.id)
                 }
             };
-            let is_healthy = is_own && observed.is_healthy(key) && !is_left_out(desired, key);
+            let is_healthy =
+                is_own && observed.is_healthy(key) && !is_skipped_by_rotation(desired, key);
             Some((key.clone(), is_healthy))
         });
         let healthy = healthy_ids(desired, observed);
         let former = listed_former(desired, observed).into_iter();
         let former = former.map(|(former, member)| {
-            // A plan observes only the new host of a node that moves, so the refresh speaks for the
-            // old one.
+            // A plan observes only the new host of a node that moves, so the health of its former
+            // member comes from the refresh.
             let was_live = former.is_live && desired.nodes.contains_key(&former.key);
             (member, was_live)
         });
@@ -137,7 +138,7 @@ impl Voters {
 }
 
 /// Whether a CA rotation proceeds without the member of a node.
-fn is_left_out(desired: &Desired, key: &NodeKey) -> bool {
+fn is_skipped_by_rotation(desired: &Desired, key: &NodeKey) -> bool {
     let exceptions = desired.change.exceptions.as_ref();
     exceptions.is_some_and(|exceptions| exceptions.without.contains(key))
 }

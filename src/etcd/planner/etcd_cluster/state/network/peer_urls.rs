@@ -20,13 +20,13 @@ pub(crate) fn is_renamed(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     }
     let desired = state.desired;
     let node = &desired.nodes[key];
-    let differs_from = |option, configured: &str| {
+    let differs = |option, configured: &str| {
         let is = state.written(key, option);
         is.is_some_and(|is| host(is) != host(configured))
     };
     let own = desired.peer_url_at(&node.address.to_string());
-    differs_from("listen-peer-urls", &own)
-        || differs_from("initial-advertise-peer-urls", &desired.peer_url(node))
+    differs("listen-peer-urls", &own)
+        || differs("initial-advertise-peer-urls", &desired.peer_url(node))
 }
 
 /// Whether the machine of a node no longer has the address at which its member listened before this

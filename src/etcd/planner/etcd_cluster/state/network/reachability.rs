@@ -21,7 +21,7 @@ pub fn peer_ports(desired: &Desired, key: &NodeKey) -> Vec<String> {
     ports(desired, key, desired.peer_port)
 }
 
-/// The same for the client port.
+/// Like [`peer_ports`], for the client port.
 pub fn client_ports(desired: &Desired, key: &NodeKey) -> Vec<String> {
     ports(desired, key, desired.client_port)
 }
@@ -58,7 +58,7 @@ fn is_rejected(state: &ClusterState<'_>, from: &NodeKey, to: &NodeKey, port: u16
 
 /// Why no further member may move to another port or address: peers cannot reach one that has
 /// moved.
-pub(crate) fn rejected_move(state: &ClusterState<'_>) -> Option<Blocker> {
+pub(crate) fn peer_port_blocker(state: &ClusterState<'_>) -> Option<Blocker> {
     let keys = || state.nodes();
     let moved = keys().filter(|key| {
         state.desired.change.former_places.contains_key(*key) && state.is_healthy(key)
@@ -236,7 +236,7 @@ mod tests {
         let port = "10.0.1.12:2480".to_owned();
         host_mut(&mut facts, "1").dials.insert(port.clone(), Dial::Refused);
         assert_eq!(cut_off(&ClusterState::new(&desired, &facts), &[&key("2")]), [""; 0]);
-        assert_eq!(rejected_move(&ClusterState::new(&desired, &facts)), None);
+        assert_eq!(peer_port_blocker(&ClusterState::new(&desired, &facts)), None);
         host_mut(&mut facts, "2").dials.insert(port, Dial::Accepted);
         expect![[r#"
             blocked: 10.0.1.12:2480 cannot be reached from 10.0.1.11 (the port is open, but a firewall rejects the connection); open TCP ports 2480 and 2379 between all hosts of the cluster, and 2379 to its clients. No host firewall was detected on 10.0.1.12, so check the security group or network firewall

@@ -67,7 +67,7 @@ pub(crate) fn obstacle(state: &ClusterState<'_>) -> Option<String> {
     (!sentences.is_empty()).then(|| format!("{}; {HINT}", sentences.join("; ")))
 }
 
-/// This is not drift, because no apply can repair it.
+/// The problem of unresolved names. It is not drift, because no apply can repair it.
 pub(crate) fn problem(state: &ClusterState<'_>) -> Option<Problem> {
     let name = &state.desired.name;
     let obstacle = obstacle(state)?;

@@ -36,7 +36,7 @@ pub(crate) fn join_obstacle(state: &ClusterState<'_>) -> Option<String> {
     unsupported_versions(desired, &responses)
         .or_else(|| each.find_map(|(endpoint, etcd)| unsuitable(desired, endpoint, etcd)))
         .or_else(|| other_cluster(state, &responses))
-        .or_else(|| mismatch(state, &responses))
+        .or_else(|| endpoint_mismatch(state, &responses))
         .or_else(|| {
             state.old_responses().find_map(|(key, endpoint, etcd)| {
                 unreachable_peer(&desired.label(key), endpoint, etcd.peer.as_deref()?)
@@ -51,7 +51,8 @@ fn response<'a>(state: &'a ClusterState<'_>, endpoint: &str) -> Result<&'a EtcdF
         let all = state.old_responses();
         all.filter(|(_, url, _)| *url == endpoint)
     };
-    // Once a new member has joined, finishing the migration is the shortest way out of that mix.
+    // Once a new member has joined, finishing the migration is the fastest way to end the
+    // unsupported mix of versions.
     let has_started =
         state.members().into_iter().flatten().any(|member| is_of_node(desired, member));
     if !has_started
@@ -116,8 +117,8 @@ fn connection_hint(desired: &Desired, etcd: &EtcdFact) -> String {
     }
 }
 
-/// A learner could not connect to such a member. Other defects of a peer certificate are for etcd
-/// to judge.
+/// Why a learner could not connect to an old member's peer URL. Other defects of a peer certificate
+/// are for etcd to judge.
 fn unreachable_peer(node: &str, endpoint: &str, peer: &EtcdFact) -> Option<String> {
     match peer.tls_fault {
         Some(TlsFault::UnknownIssuer) => Some(format!(
@@ -216,14 +217,14 @@ fn unsuitable(desired: &Desired, endpoint: &str, etcd: &EtcdFact) -> Option<Stri
 fn other_cluster(state: &ClusterState<'_>, responses: &[(&str, &EtcdFact)]) -> Option<String> {
     let desired = state.desired;
     let (first, cluster) = responses.first()?;
-    let differs_from = |etcd: &EtcdFact| etcd.cluster_id != cluster.cluster_id;
-    if let Some((other, _)) = responses.iter().find(|(_, etcd)| differs_from(etcd)) {
+    let is_other_cluster = |etcd: &EtcdFact| etcd.cluster_id != cluster.cluster_id;
+    if let Some((other, _)) = responses.iter().find(|(_, etcd)| is_other_cluster(etcd)) {
         return Some(format!(
             "{first} and {other} belong to different clusters. Correct join_endpoints"
         ));
     }
     let keys = || state.nodes();
-    if let Some(key) = keys().find(|key| state.member(key).is_some_and(differs_from)) {
+    if let Some(key) = keys().find(|key| state.member(key).is_some_and(is_other_cluster)) {
         return Some(format!(
             "{first} and {} belong to different clusters. Correct join_endpoints",
             desired.label(key)
@@ -247,7 +248,7 @@ fn other_cluster(state: &ClusterState<'_>, responses: &[(&str, &EtcdFact)]) -> O
 }
 
 /// Checks that the endpoints and the old entries of the member list correspond one to one.
-fn mismatch(state: &ClusterState<'_>, responses: &[(&str, &EtcdFact)]) -> Option<String> {
+fn endpoint_mismatch(state: &ClusterState<'_>, responses: &[(&str, &EtcdFact)]) -> Option<String> {
     let old = state.old_members();
     let mut ids = BTreeSet::new();
     for (endpoint, etcd) in responses {

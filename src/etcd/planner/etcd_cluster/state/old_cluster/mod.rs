@@ -45,12 +45,12 @@ pub(crate) fn has_joined(state: &ClusterState<'_>) -> bool {
 /// no new one does. Some releases of 3.4 do not start unless their data directory has the mode
 /// 0700.
 pub(crate) fn old_member_uses_default_data_dir(desired: &Desired, host: &HostFacts) -> bool {
-    let is_foreign = host.files.get(names::HOME).is_some_and(|home| !home.is_created);
-    desired.migration.joins() && is_foreign && attribute_in_home(desired).is_none()
+    let is_unmanaged = host.files.get(names::HOME).is_some_and(|home| !home.is_created);
+    desired.migration.joins() && is_unmanaged && attribute_in_default_data_dir(desired).is_none()
 }
 
 /// The first of `data_dir` and `wal_dir` that is in the default `data_dir`.
-pub(crate) fn attribute_in_home(desired: &Desired) -> Option<AttributeName> {
+pub(crate) fn attribute_in_default_data_dir(desired: &Desired) -> Option<AttributeName> {
     let is_inside = |path: &str| format!("{path}/").starts_with(&format!("{}/", names::HOME));
     let mut disks = desired.disks.by_attribute();
     disks.find(|(_, path)| is_inside(path)).map(|(attribute, _)| attribute)

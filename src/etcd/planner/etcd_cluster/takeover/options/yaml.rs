@@ -100,7 +100,7 @@ impl Node {
 
 struct Reader<'a> {
     parser: Parser<'a, StrInput<'a>>,
-    /// Each with its number of nodes, and the bytes of its scalars.
+    /// Each anchored node, with its number of nodes and the bytes of its scalars.
     anchors: BTreeMap<usize, (Node, usize, usize)>,
     nodes: usize,
     bytes: usize,

@@ -85,7 +85,7 @@ fn a_destroy_is_refused_unless_the_old_members_can_serve_alone() {
     stop_old(&mut weak, OLD[0]);
     stop_old(&mut weak, OLD[1]);
     unlist(&mut shrunk, |id| id == OLD[0]);
-    for etcd in unknown.answers_mut() {
+    for etcd in unknown.responses_mut() {
         (etcd.linearizable, etcd.leader_id) = (false, 0);
     }
     let text = [weak, shrunk, unknown].map(|observed| planned(&withdrawal(), &observed));

@@ -8,7 +8,7 @@ use crate::{
     etcd_cluster::{
         change::{
             Desired,
-            ca_rotation::{BOTH, Overlap, QuorumExceptions},
+            ca_rotation::{OVERLAP_BUNDLE_SUFFIX, Overlap, QuorumExceptions},
         },
         findings::{Fitness, has_certificate},
         state::cluster::ClusterState,
@@ -32,12 +32,12 @@ pub(crate) fn configurations(state: &ClusterState<'_>) -> Vec<Desired> {
         return vec![configured];
     };
     let unresponsive: BTreeSet<NodeKey> = unreachable_nodes(state).cloned().collect();
-    let is_together = needs_full_restart(state);
+    let is_full_restart = needs_full_restart(state);
     let configured = configured.with(|next| {
         next.change.exceptions =
-            Some(QuorumExceptions { without: unresponsive.clone(), is_together });
+            Some(QuorumExceptions { without: unresponsive.clone(), is_full_restart });
     });
-    if is_together || trusts_only_next(state) {
+    if is_full_restart || trusts_only_next(state) {
         return vec![configured];
     }
     let issued = configured.with(|next| next.change.overlap = Some(overlap.clone()));
@@ -61,7 +61,7 @@ pub(crate) fn configurations(state: &ClusterState<'_>) -> Vec<Desired> {
     }
     let prepared = issued.with(|next| {
         next.issuer = overlap.former;
-        next.change.exceptions = Some(QuorumExceptions { without, is_together: false });
+        next.change.exceptions = Some(QuorumExceptions { without, is_full_restart: false });
     });
     vec![prepared, issued, configured]
 }
@@ -131,7 +131,7 @@ fn needs_full_restart(state: &ClusterState<'_>) -> bool {
             of_next += usize::from(runs_with_both_roots(state, key));
             continue;
         }
-        if roots.ends_with(BOTH) && !roots.ends_with(trusted_roots::FILE_END) {
+        if roots.ends_with(OVERLAP_BUNDLE_SUFFIX) && !roots.ends_with(trusted_roots::FILE_END) {
             of_former += 1;
             of_next += 1;
         } else if roots != next {

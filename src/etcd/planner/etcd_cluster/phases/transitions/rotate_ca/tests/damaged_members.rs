@@ -44,7 +44,7 @@ fn first_stage_is_resumed_while_a_member_owes_its_restart() {
     assert_eq!(configurations(&ClusterState::new(&configured, &facts)).len(), 2);
     owe_restart(&prepared, &mut facts, "3");
     let first = &configurations(&ClusterState::new(&configured, &facts))[0];
-    assert!(first.is_leaving_its_ca());
+    assert!(first.has_outgoing_issuer());
     assert_eq!(restarted(&plan_without_ca(first, &facts).steps), ["3"]);
 }
 
@@ -83,7 +83,7 @@ fn member_with_a_damaged_certificate_is_left_to_the_second_stage() {
     let mut facts = observed(&prepared);
     *host_mut(&mut facts, "2") = damaged;
     let issued = configurations(&ClusterState::new(&configured, &facts)).swap_remove(0);
-    assert!(!issued.is_leaving_its_ca());
+    assert!(!issued.has_outgoing_issuer());
     assert_eq!(restarted(&plan(&issued, &facts).steps), ["2"]);
 
     // The apply is interrupted between the new certificate and the restart.
@@ -110,7 +110,7 @@ fn single_member_without_its_peer_certificate_skips_the_first_stage() {
     let (configured, mut facts) = (moving_with(1), observed(&desired(1)));
     certificate(&mut facts, "1", Role::Peer).present = false;
     let issued = configurations(&ClusterState::new(&configured, &facts)).swap_remove(0);
-    assert!(!issued.is_leaving_its_ca());
+    assert!(!issued.has_outgoing_issuer());
     assert_eq!(restarted(&plan(&issued, &facts).steps), ["1"]);
 }
 
@@ -120,7 +120,7 @@ fn resumed_rotation_announces_other_repairs() {
     let stages = configurations(&ClusterState::new(&configured, &observed(&desired(3))));
     for (reached, remaining) in [(&stages[0], 2), (&stages[2], 1)] {
         let mut facts = observed(reached);
-        for etcd in facts.answers_mut() {
+        for etcd in facts.responses_mut() {
             etcd.alarms = vec![(id(&key("2")), Alarm::NoSpace)];
             (etcd.database_size_bytes, etcd.database_used_bytes) = (2040 << 20, 2040 << 20);
             etcd.has_history = true;
@@ -252,7 +252,7 @@ fn members_that_trust_both_roots_get_new_certificates_without_an_outage() {
 #[test]
 fn a_split_brain_blocks_the_full_restart() {
     let mut facts = damaged(3, &["2", "3"], Role::Client);
-    for etcd in facts.answers_mut() {
+    for etcd in facts.responses_mut() {
         etcd.members.truncate(1);
     }
     let announced = forecast(&moving(), &facts);
@@ -312,10 +312,13 @@ fn a_wiped_host_does_not_make_a_missed_rotation_look_unfinished() {
         }
         facts
     };
-    assert!(!is_ahead(&ClusterState::new(&rotated, &with(&["2"], &["2"]))));
-    assert!(!is_ahead(&ClusterState::new(&rotated, &with(&["2"], &["3"]))));
-    assert!(is_ahead(&ClusterState::new(&rotated, &with(&["1", "2"], &["3"]))));
+    assert!(!has_unfinished_rotation(&ClusterState::new(&rotated, &with(&["2"], &["2"]))));
+    assert!(!has_unfinished_rotation(&ClusterState::new(&rotated, &with(&["2"], &["3"]))));
+    assert!(has_unfinished_rotation(&ClusterState::new(&rotated, &with(&["1", "2"], &["3"]))));
     let mut facts = with(&["2"], &[]);
     lose(&mut facts, "3");
-    assert!(is_ahead(&ClusterState::new(&rotated, &facts)), "2 and 3 may be a quorum");
+    assert!(
+        has_unfinished_rotation(&ClusterState::new(&rotated, &facts)),
+        "2 and 3 may be a quorum"
+    );
 }

@@ -18,7 +18,7 @@ use crate::{
         },
         lint::lint,
         phases::plan::{plan, plan_without_ca},
-        preflight::changes::ca_rotation::{check_roots, is_ahead, warn},
+        preflight::changes::ca_rotation::{check_roots, has_unfinished_rotation, warn},
         state::cluster::ClusterState,
         step::Step,
     },
@@ -75,7 +75,7 @@ fn members_trust_both_before_the_first_certificate_changes() {
         panic!("three stages");
     };
     assert_eq!(prepared.trusted_path(), roots);
-    assert!(prepared.is_leaving_its_ca() && !issued.is_leaving_its_ca());
+    assert!(prepared.has_outgoing_issuer() && !issued.has_outgoing_issuer());
     assert_eq!(issued.trusted_path(), roots);
     assert_eq!(issued.issuer, configured.issuer);
     assert_eq!(last.trusted_path(), "/etc/etcd/ssl/next-root_ca.crt");
@@ -276,9 +276,12 @@ fn a_member_returning_with_the_old_ca_is_repaired_without_reverting_the_others()
         rewrite(facts, node, &path, |text| text.replace("next-root_ca.crt", "main-root_ca.crt"));
     };
     revert(&mut facts, "3");
-    assert!(!is_ahead(&ClusterState::new(&desired, &facts)));
+    assert!(!has_unfinished_rotation(&ClusterState::new(&desired, &facts)));
     revert(&mut facts, "2");
-    assert!(is_ahead(&ClusterState::new(&desired, &facts)), "most trust the other one");
+    assert!(
+        has_unfinished_rotation(&ClusterState::new(&desired, &facts)),
+        "most trust the other one"
+    );
 }
 
 #[test]
