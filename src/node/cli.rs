@@ -136,7 +136,7 @@ fn parse_duration(text: &str) -> Result<Duration, String> {
 
 /// The text that a request for help or the version prints. Elsewhere those flags are an error, so
 /// that no command line exits with code 0 in place of its work.
-fn information(args: &[&str]) -> Option<String> {
+fn help_or_version(args: &[&str]) -> Option<String> {
     let name = match args {
         ["--version" | "-V"] => return Some(VERSION_LINE.to_owned()),
         [] | ["--help" | "-h" | "help"] => "",
@@ -167,7 +167,7 @@ fn exit_code_of_invalid(args: &[&str]) -> u8 {
 pub fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let args: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    if let Some(text) = information(&args) {
+    if let Some(text) = help_or_version(&args) {
         return finish(Ok(text));
     }
     let command = match read_command(&args) {
@@ -220,7 +220,7 @@ async fn run(command: Command) -> Result<String, String> {
     }
 }
 
-/// The start waits for this, so it has a time limit. systemd ignores its failure.
+/// The unit's start waits for this command, so it has a time limit. systemd ignores its failure.
 async fn record_start(unit: String) -> Result<String, String> {
     let invocation =
         std::env::var("INVOCATION_ID").map_err(|_| "only systemd runs this command")?;
@@ -267,7 +267,7 @@ mod tests {
 
     fn parse(line: &str) -> Result<Command, ErrorKind> {
         let args: Vec<&str> = line.split(' ').collect();
-        assert_eq!(information(&args), None, "{line}");
+        assert_eq!(help_or_version(&args), None, "{line}");
         read_command(&args).map_err(|error| error.kind())
     }
 
@@ -327,7 +327,7 @@ mod tests {
 
     #[test]
     fn prints_help_and_the_version() {
-        let text = |args: &[&str]| information(args).expect("no work");
+        let text = |args: &[&str]| help_or_version(args).expect("no work");
         assert!(text(&[]).contains("rehearse") && !text(&[]).contains("hold-drain"));
         assert_eq!(text(&["remove", "-h"]), text(&["help"]));
         assert!(text(&["drain", "--help"]).contains("Usage: etcd-node drain"));

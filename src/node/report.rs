@@ -18,11 +18,13 @@ use crate::{
     state::ledger::Ledger,
 };
 
-/// Enough for a hung member. One resource's hung file system must not make the host look dead.
+/// The time limit of one call, which is long enough to probe a hung member. One resource's hung
+/// file system must not make the host look dead.
 const TIMEOUT: Duration = Duration::from_secs(26);
 
 pub(crate) async fn run() -> Result<String, Failed> {
-    // sudo sets it, and its caller cannot. Without sudo, the caller has gained no right.
+    // sudo sets this variable, and its caller cannot override it. Without sudo, the caller has
+    // gained no privileges.
     let caller = std::env::var("SUDO_USER").ok();
     let root = Root::host();
     let ledger = Ledger::current(&root)?;
@@ -63,21 +65,23 @@ fn recorded(
 }
 
 async fn entry(root: &Root, revision: u32, calls: RecordedCalls) -> ReportEntry {
-    let facts =
-        calls.observe.clone().map(|request| in_time(Box::pin(observe::observe(root, request))));
+    let facts = calls
+        .observe
+        .clone()
+        .map(|request| with_timeout(Box::pin(observe::observe(root, request))));
     let rules =
-        calls.read_rbac.as_ref().map(|request| in_time(Box::pin(rbac::read(root, request))));
+        calls.read_rbac.as_ref().map(|request| with_timeout(Box::pin(rbac::read(root, request))));
     let (facts, rules) = join(OptionFuture::from(facts), OptionFuture::from(rules)).await;
     let (mut facts, facts_failure) = split(facts);
     let (rbac, rbac_failure) = split(rules);
-    // The settings of a CA's clusters are in other states.
+    // Omit the configurations of a CA's clusters, which belong to other Terraform states.
     for ca in facts.iter_mut().flat_map(|facts| &mut facts.cas) {
         ca.consumers.iter_mut().for_each(|consumer| consumer.record.clear());
     }
     ReportEntry { revision, calls: Some(calls), facts, facts_failure, rbac, rbac_failure }
 }
 
-async fn in_time<T>(call: impl Future<Output = Result<T, Failed>>) -> Result<T, Failed> {
+async fn with_timeout<T>(call: impl Future<Output = Result<T, Failed>>) -> Result<T, Failed> {
     tokio::time::timeout(TIMEOUT, call).await.unwrap_or_else(|_| {
         Err(Failed::new(Kind::Deadline, "", format!("it took more than {} s", TIMEOUT.as_secs())))
     })

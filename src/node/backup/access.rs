@@ -1,5 +1,5 @@
-//! Reads who has access to the local member, and saves that in the buckets of its schedules (ADR
-//! 35).
+//! Reads the local member's users, roles and revocations, and saves them in the buckets of its
+//! schedules (ADR 35).
 
 use std::{collections::BTreeSet, io, path::Path, time::Duration};
 
@@ -27,7 +27,7 @@ const ATTEMPTS: usize = 20;
 const MAX_SAVED_BYTES: u64 = 4 << 20;
 
 /// A running member may reuse a page while it is read, so two readings must agree.
-fn of_member(directory: &Path) -> io::Result<Rules> {
+fn read_member_rules(directory: &Path) -> io::Result<Rules> {
     let read = || Database::new(bounded::open(&directory.join("member/snap/db"))?)?.rules();
     let mut last = read();
     for _ in 0..ATTEMPTS {
@@ -48,7 +48,7 @@ pub(crate) fn read_rules(
         Vec::from_iter(saved.and_then(|text| Rules::parse(str::from_utf8(&text).ok()?)));
     if !request.data_path.is_empty() {
         // Missing or corrupt data may be the reason for the restore.
-        rules.extend(of_member(&root.checked_path(&request.data_path)?));
+        rules.extend(read_member_rules(&root.checked_path(&request.data_path)?));
     }
     Ok(ReadRulesResponse { rules: rules.iter().map(Rules::to_json).collect() })
 }
@@ -60,7 +60,7 @@ pub(crate) async fn save_all(root: &Root, cluster_id: &str) -> Result<SaveAccess
     for (job, secrets) in &jobs {
         tokio::time::sleep(COMMIT_DELAY).await;
         results.push(match Box::pin(standing::of(root, job, secrets, true)).await {
-            Standing::Superseded(marker) => Err(standing::superseded(job, &marker)),
+            Standing::Superseded(marker) => Err(standing::superseded_failure(job, &marker)),
             _ => Box::pin(save(root, job, secrets)).await,
         });
     }
@@ -80,7 +80,8 @@ pub(super) async fn save(root: &Root, job: &Job, secrets: &Secrets) -> Result<()
     let unknown = |why: String| {
         Failed::new(Kind::NotYet, &directory, format!("the users and roles in {directory} {why}"))
     };
-    let rules = of_member(&place).map_err(|error| unknown(format!("cannot be read: {error}")))?;
+    let rules =
+        read_member_rules(&place).map_err(|error| unknown(format!("cannot be read: {error}")))?;
     let revoked = source::revoked(root, &job.cluster);
     if rules.revision <= 1 && revoked.as_ref().is_none_or(BTreeSet::is_empty) {
         return Ok(());

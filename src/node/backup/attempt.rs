@@ -5,9 +5,9 @@ use std::time::Duration;
 use crate::failure::Failed;
 
 /// The time limit of a backup, before the allowance for its size.
-pub(super) const BASE: Duration = Duration::from_mins(2);
+pub(super) const BASE_TIMEOUT: Duration = Duration::from_mins(2);
 
-pub(super) struct Done {
+pub(super) struct CompletedBackup {
     pub(super) text: String,
     pub(super) taken_ms: i64,
     pub(super) place: String,
@@ -15,14 +15,14 @@ pub(super) struct Done {
     pub(super) is_ours: bool,
     /// SHA-256 of the CA archive; empty for a cluster backup.
     pub(super) content: String,
-    /// Problems that did not prevent the backup.
+    /// Failures that did not prevent the backup.
     pub(super) warnings: Vec<Warning>,
 }
 
-/// A sentence, and the part of the run that it concerns.
+/// The part of the run that failed, and the text of the warning.
 pub(super) type Warning = (Part, String);
 
-/// What can fail in a run whose backup succeeds.
+/// A part of a run that can fail although the backup succeeds.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Part {
     PreviousBackup,
@@ -63,7 +63,7 @@ impl Part {
 }
 
 /// The warning for a local copy that cannot be written.
-pub(super) fn only_in_bucket(failed: &Failed) -> Warning {
+pub(super) fn local_copy_skipped_warning(failed: &Failed) -> Warning {
     let why = failed.with_hint();
     (
         Part::LocalCopy,

@@ -21,8 +21,8 @@ use crate::{
 const INTERVAL: Duration = Duration::from_millis(100);
 const ATTEMPTS: u32 = 100;
 
-/// Why a snapshot must replace the delta `entry`, if it must. Fails if that is unknown, which
-/// leaves the delta to the next host.
+/// Returns the reason if a snapshot must replace the delta `entry`. Fails if the backlog cannot be
+/// measured, which leaves the delta to the next host.
 pub(super) async fn gap(
     root: &Root,
     job: &Job,
@@ -30,7 +30,7 @@ pub(super) async fn gap(
     entry: &Entry,
 ) -> Result<Option<Gap>, Failed> {
     let Entry { from, to, .. } = *entry;
-    if from == to || Backlog::within(head.used_bytes) == Backlog::Small {
+    if from == to || Backlog::from_database_size(head.used_bytes) == Backlog::Small {
         return Ok(None);
     }
     let unknown = |why: String| {

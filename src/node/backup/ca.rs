@@ -8,7 +8,7 @@ use store::Places;
 use tokio::sync::mpsc;
 
 use super::{
-    attempt::{BASE, Done, only_in_bucket},
+    attempt::{BASE_TIMEOUT, CompletedBackup, local_copy_skipped_warning},
     claim::{self, Turn},
     destination::{directory, open, store_failure},
     job, stock,
@@ -26,7 +26,7 @@ pub(super) async fn attempt(
     secrets: &Secrets,
     is_forced: bool,
     ca_directory: &str,
-) -> Result<Done, Failed> {
+) -> Result<CompletedBackup, Failed> {
     let started = Instant::now();
     let taken_ms = clock::now_ms();
     let place = root.checked_path(ca_directory)?;
@@ -47,11 +47,11 @@ pub(super) async fn attempt(
     let mounted = job.directory.as_ref().map_or(Ok(()), |path| check_mounted(root, path));
     let (directory, warnings) = match mounted {
         Ok(()) => (directory(root, job), Vec::new()),
-        Err(failed) if bucket.is_some() => (None, vec![only_in_bucket(&failed)]),
+        Err(failed) if bucket.is_some() => (None, vec![local_copy_skipped_warning(&failed)]),
         Err(failed) => return Err(failed),
     };
     let places = Places { bucket: bucket.as_ref(), folder: &folder, directory: directory.as_ref() };
-    let done = |text: String, place: String, is_ours| Done {
+    let done = |text: String, place: String, is_ours| CompletedBackup {
         text,
         taken_ms,
         place,
@@ -60,15 +60,15 @@ pub(super) async fn attempt(
         warnings: warnings.clone(),
     };
     let before = job::load_record(root, &job.name);
-    let is_saved = before.content == content && !job::is_changed(root, job);
-    if is_saved && !is_forced && stock::has(bucket.as_ref(), job, &before.object).await? {
+    let is_saved = before.content == content && !job::settings_changed(root, job);
+    if is_saved && !is_forced && stock::backup_exists(bucket.as_ref(), job, &before.object).await? {
         let text = format!("the CA is unchanged since {}", before.object);
         // A standby cannot know whether the active node has newer keys.
         let signs = !ca::is_standby(&Ledger::load(root)?, ca_directory);
         return Ok(done(text, before.object, signs));
     }
     let claim_bucket = if is_forced { None } else { bucket.as_ref() };
-    let turn = claim::turn(root, claim_bucket, &folder, job, taken_ms, BASE).await;
+    let turn = claim::turn(root, claim_bucket, &folder, job, taken_ms, BASE_TIMEOUT).await;
     let turn = turn.map_err(store_failure)?;
     if let Turn::Taken(name) = &turn
         && !job::must_verify_settings(root, job)

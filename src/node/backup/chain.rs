@@ -66,14 +66,14 @@ pub(super) fn capture_failure(query: &EtcdQuery, error: &CaptureError) -> Failed
 }
 
 /// New keys also start a new timeline, so that one key decrypts a whole chain.
-fn with_settings(job: &Job, membership: &str) -> String {
+fn hash_with_settings(job: &Job, membership: &str) -> String {
     sha256(format!("{membership} {}", job.chain_settings()).as_bytes())[..12].to_owned()
 }
 
 /// The membership in the names of new entries.
 pub(super) fn observed_membership(job: &Job, source: &Source) -> String {
     let voters = source.fact.members.iter().filter(|member| !member.is_learner);
-    with_settings(job, &membership(source.fact.cluster_id, voters.map(|member| member.id)))
+    hash_with_settings(job, &membership(source.fact.cluster_id, voters.map(|member| member.id)))
 }
 
 /// The cluster's current revision, and the end of its chain.
@@ -85,12 +85,12 @@ pub(super) struct Head {
     pub(super) revision: i64,
     /// How much of the member's database is in use.
     pub(super) used_bytes: u64,
-    /// Just after the revision was read, in Unix seconds.
+    /// The time just after the revision was read, in Unix seconds.
     pub(super) at_s: i64,
 }
 
 impl Head {
-    /// The delta that ends here.
+    /// The entry of the delta from revision `from` to the current revision.
     pub(super) fn delta(&self, from: i64) -> Entry {
         Entry {
             at_s: self.at_s,
@@ -132,8 +132,8 @@ impl Head {
         let observed = observed_membership(job, source);
         let now_s = clock::now_ms() / 1000;
         let mut recent = Vec::new();
-        // Back to the last snapshot, by hours and then by days. A name is rounded up to the next
-        // second.
+        // List the entries back to the last snapshot: first by hour, then by day, then all of them.
+        // The time in a name is rounded up to the next second.
         for (length, step_s) in [("20261221T09".len(), 3600), ("20261221".len(), 86_400), (0, 0)] {
             recent.clear();
             for prefix in BTreeSet::from(
@@ -156,7 +156,7 @@ impl Head {
         let mut client = client::connect(root, &source.query).await?;
         let position = Position::read(&mut client).await;
         let position = position.map_err(|error| capture_failure(&source.query, &error))?;
-        if with_settings(job, &position.membership) != observed {
+        if hash_with_settings(job, &position.membership) != observed {
             let message = format!("the members of cluster {} changed during this run", job.cluster);
             return Err(Failed::new(Kind::NotYet, job.cluster.as_str(), message));
         }
@@ -174,7 +174,7 @@ impl Head {
 }
 
 /// Records that deltas can be applied to a snapshot that was just taken from `source`.
-pub(super) async fn join(
+pub(super) async fn link_snapshot(
     root: &Root,
     job: &Job,
     bucket: &Bucket,

@@ -33,11 +33,11 @@ use crate::{
     state::lock,
 };
 
-/// An empty object in the folder of the deltas.
+/// The name of an empty object that tests write access to the folder of the deltas.
 const WRITE_TEST: &str = "write-test";
 
 /// The time limit of one delta.
-const LIMIT: Duration = Duration::from_mins(10);
+const DELTA_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Saves the changes since the last delta of the schedule `name`, unless another host has saved
 /// them in this interval and `is_forced` is false.
@@ -53,7 +53,7 @@ pub(crate) async fn run(name: &str, is_forced: bool) -> Result<String, String> {
         Standing::Skipped(why) => return Ok(format!("{why}\n")),
         Standing::Failed(failed) => Err(failed),
         Standing::Superseded(marker) => {
-            let failed = standing::superseded(&job, &marker);
+            let failed = standing::superseded_failure(&job, &marker);
             report::superseded(&root, &job, &marker, &failed.with_hint());
             Err(failed)
         }
@@ -93,12 +93,12 @@ async fn attempt(
 ) -> Result<Entry, Failed> {
     let bucket = open(job, secrets.writing.as_ref()).await.map_err(store_failure)?;
     let bucket = bucket.ok_or_else(|| Failed::invalid("deltas", "deltas require a bucket"))?;
-    if !is_forced && let Some(delta) = relay::await_turn(&bucket, job, settings).await? {
+    if !is_forced && let Some(delta) = relay::wait_for_turn(&bucket, job, settings).await? {
         return Ok(delta);
     }
     tokio::select! {
         saved = Box::pin(continue_chain(root, job, secrets, &bucket, is_forced, progress)) => saved,
-        never = Box::pin(relay::show_progress(&bucket, job)) => match never {},
+        never = Box::pin(relay::send_heartbeats(&bucket, job)) => match never {},
     }
 }
 
@@ -112,9 +112,9 @@ async fn continue_chain(
 ) -> Result<Entry, Failed> {
     let place = root.clone();
     let name = format!("deltas/{}", job.name);
-    let taken = spawn_blocking(move || lock::take(&place, &name, "deltas", LIMIT)).await;
+    let taken = spawn_blocking(move || lock::take(&place, &name, "deltas", DELTA_TIMEOUT)).await;
     let _lock = taken.map_err(|error| Failed::internal("deltas", error))??;
-    let gap = match save_in_time(root, job, secrets, bucket, &[]).await? {
+    let gap = match save_with_timeout(root, job, secrets, bucket, &[]).await? {
         Saved::Delta(delta) => return Ok(delta),
         Saved::Gap(gap) => gap,
     };
@@ -122,7 +122,7 @@ async fn continue_chain(
     let probe = chain::folder(job) + WRITE_TEST;
     bucket.create(&probe, Vec::new()).await.map_err(store_failure)?;
     if !is_forced && !progress.may_take_snapshot(clock::now_ms()) {
-        return Err(stuck(
+        return Err(broken_chain_failure(
             job,
             &gap,
             "the next snapshot is postponed, since the last one did not help",
@@ -152,7 +152,7 @@ async fn start_chain(
     loop {
         let source = source::find(root, &source::request(job)).await?;
         let mut spool = Vec::new();
-        // It also fails if only its restore test does.
+        // The backup run also returns an error if only its restore test fails.
         let mut backup = Box::pin(take_snapshot(job.name.as_str(), is_forced));
         let backed_up = tokio::select! {
             result = &mut backup => result,
@@ -166,21 +166,21 @@ async fn start_chain(
                 backup.await
             }
         };
-        let gap = match save_in_time(root, job, secrets, bucket, &spool).await? {
+        let gap = match save_with_timeout(root, job, secrets, bucket, &spool).await? {
             Saved::Delta(delta) => return Ok(delta),
             Saved::Gap(gap) => gap,
         };
         if let Err(why) = backed_up {
-            return Err(stuck(job, &gap, &format!("the snapshot failed: {why}")));
+            return Err(broken_chain_failure(job, &gap, &format!("the snapshot failed: {why}")));
         }
         if is_forced || job::load_record(root, &job.name).verified_ms >= started_ms {
-            return Err(stuck(job, &gap, "a new snapshot did not help"));
+            return Err(broken_chain_failure(job, &gap, "a new snapshot did not help"));
         }
         is_forced = true;
     }
 }
 
-fn stuck(job: &Job, gap: &str, why: &str) -> Failed {
+fn broken_chain_failure(job: &Job, gap: &str, why: &str) -> Failed {
     let message = format!("the chain of deltas cannot continue, because {gap}, and {why}");
     Failed::new(Kind::NotYet, job.cluster.as_str(), message).hint(format!(
         "The schedule's log in /var/log/etcd-backups has the details. To retry at once, run \
@@ -189,7 +189,7 @@ fn stuck(job: &Job, gap: &str, why: &str) -> Failed {
     ))
 }
 
-async fn save_in_time(
+async fn save_with_timeout(
     root: &Root,
     job: &Job,
     secrets: &Secrets,
@@ -197,12 +197,12 @@ async fn save_in_time(
     spool: &[Spooled],
 ) -> Result<Saved, Failed> {
     let saved = timeout(
-        LIMIT,
+        DELTA_TIMEOUT,
         Bucket::with_md5_fallback(Some(bucket), || save(root, job, secrets, bucket, spool)),
     )
     .await;
     saved.map_err(|_| {
-        let message = format!("saving the delta timed out after {} s", LIMIT.as_secs());
+        let message = format!("saving the delta timed out after {} s", DELTA_TIMEOUT.as_secs());
         Failed::new(Kind::Deadline, job.cluster.as_str(), message)
     })?
 }
@@ -243,7 +243,7 @@ async fn save(
             entry.at_s * 1000,
         ),
     };
-    // Only those that continue a snapshot or a saved delta are of use.
+    // Upload only the spooled deltas that continue a snapshot or a saved delta.
     let start = deltas.last().map_or(0, |delta| delta.from);
     let mut end = start;
     for spooled @ Spooled { entry, .. } in spool {

@@ -89,7 +89,7 @@ pub(super) fn save_progress(root: &Root, name: &Name, progress: &Progress) -> Re
 }
 
 /// Whether no run has succeeded on this host with the current destinations, keys and credentials.
-pub(super) fn is_changed(root: &Root, job: &Job) -> bool {
+pub(super) fn settings_changed(root: &Root, job: &Job) -> bool {
     load_record(root, &job.name).fingerprint != job.fingerprint()
         || has_unverified_secrets(root, job)
 }
@@ -120,7 +120,7 @@ pub(crate) fn compare_secrets(
 /// Whether this host must take its own backup to verify changed settings. An existing backup may
 /// have used the previous ones.
 pub(super) fn must_verify_settings(root: &Root, job: &Job) -> bool {
-    (job.order == 0 && is_changed(root, job)) || has_unverified_secrets(root, job)
+    (job.order == 0 && settings_changed(root, job)) || has_unverified_secrets(root, job)
 }
 
 pub(super) fn save_record(

@@ -38,7 +38,7 @@ pub(crate) fn run_now(root: &Root, schedule: &str) -> Result<RunBackupScheduleRe
         );
         return Err(Failed::new(Kind::CommandFailed, "", why));
     }
-    // The run also fails if only its restore test does.
+    // The backup succeeded, but the run also returns an error if its restore test fails.
     record.warnings.extend(result.err());
     Ok(RunBackupScheduleResponse { location: record.object, warnings: record.warnings })
 }

@@ -49,8 +49,8 @@ async fn delete(
     }
 }
 
-/// Deletes expired deltas. Returns the files in `folder`, that of the snapshots, which the others
-/// need, and the number of deleted files.
+/// Deletes expired deltas. `folder` is the folder of the snapshots. Returns the files in it that
+/// the remaining deltas need, and the number of deleted files.
 async fn deltas(
     bucket: &Bucket,
     job: &Job,
@@ -96,7 +96,7 @@ async fn deltas(
 
 /// Prunes the local directory. Blocks.
 pub(super) fn directory(root: &Root, job: &Job) -> Option<String> {
-    // The backup reports it.
+    // An unmounted disk is reported by the backup, so it causes no warning here.
     check_mounted(root, job.directory.as_ref()?).ok()?;
     let directory = destination::directory(root, job)?;
     let deleted = directory.list().and_then(|files| {

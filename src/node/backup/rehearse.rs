@@ -46,12 +46,12 @@ const CHUNK_BYTES: usize = 256 << 10;
 
 /// Disk space that the temporary member needs: two copies of the data (snapshot and database) and
 /// one WAL segment.
-const COPIES: u64 = 2;
+const DATA_COPIES: u64 = 2;
 const WAL_BYTES: u64 = 64 << 20;
 
 /// The time limit of one restore before the allowance for its size, and the lowest expected
 /// throughput.
-const BASE: Duration = Duration::from_mins(5);
+const BASE_TIMEOUT: Duration = Duration::from_mins(5);
 const MIN_BYTES_PER_SECOND: u64 = 2 << 20;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
@@ -81,7 +81,7 @@ pub(super) enum Outcome {
 pub(super) async fn rehearse(root: &Root, job: &Job, secrets: &Secrets) -> Result<Outcome, Failed> {
     let binaries = match &job.ca_directory {
         Some(_) => None,
-        None => match source::all(root, &source::request(job)).await {
+        None => match source::find_if_all_healthy(root, &source::request(job)).await {
             Ok(source) => Some(format!("/opt/etcd/{}", source.fact.version)),
             Err(why) => {
                 return Ok(Outcome::Postponed(format!("the restore test was postponed: {why}")));
@@ -140,7 +140,7 @@ async fn restore(
     let place = root.at(WORK_DIRECTORY).join(job.name.as_str());
     let prepared = prepare(&place, manifest.size);
     // The backup is restored twice.
-    let limit = 2 * (BASE + Duration::from_secs(manifest.size / MIN_BYTES_PER_SECOND));
+    let limit = 2 * (BASE_TIMEOUT + Duration::from_secs(manifest.size / MIN_BYTES_PER_SECOND));
     let test = RestoreTest { root, job, place: &place, manifest: &manifest };
     let result = async {
         prepared?;
@@ -177,7 +177,7 @@ fn prepare(place: &Path, size: u64) -> Result<(), Failed> {
     let _ = fs::remove_dir_all(place);
     let created = fs::DirBuilder::new().recursive(true).mode(0o700).create(place);
     created.map_err(|error| Failed::io("creating", place, &error))?;
-    let needed = size * COPIES + WAL_BYTES;
+    let needed = size * DATA_COPIES + WAL_BYTES;
     let free = disk_space::free_bytes(place);
     if free / 2 < needed {
         let needed = needed >> 20;
@@ -346,7 +346,7 @@ impl RestoreTest<'_> {
         let words = [words.as_slice(), flags].concat();
         let restored = spawn_blocking(move || {
             let words: Vec<&str> = words.iter().map(String::as_str).collect();
-            command::run_with(&etcdutl, &words, &[MEMORY_LIMIT], BASE * 10)
+            command::run_with(&etcdutl, &words, &[MEMORY_LIMIT], BASE_TIMEOUT * 10)
         });
         restored.await.map_err(|error| Failed::internal("rehearsal", error))??;
         let configuration = self.root.at(&self.job.configuration_file);

@@ -1,7 +1,7 @@
 //! Lets one host save each delta, and the next one take over if it fails.
 //!
-//! There is no claim, because deltas that overlap are harmless. A host that takes long keeps
-//! rewriting an empty object, and the others wait while that is recent.
+//! There is no claim, because deltas that overlap are harmless. A slow host keeps rewriting an
+//! empty heartbeat object, and the other hosts wait while that object is recent.
 
 use std::{convert::Infallible, time::Duration};
 
@@ -18,15 +18,15 @@ use crate::{clock, failure::Failed};
 /// How long each host waits for the one before it. All of them start within the shortest interval.
 const STAGGER: Duration = Duration::from_secs(15);
 const MAX_STAGGERS: u32 = 3;
-const HEARTBEAT: Duration = Duration::from_secs(5);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
 /// The time limit of a delta.
 const MAX_WAIT_S: i64 = 600;
-/// The start of the name of that object, which ends with the node key.
-const BUSY: &str = "capturing-";
+/// The name of a heartbeat object is this prefix followed by the node key.
+const HEARTBEAT_PREFIX: &str = "capturing-";
 
 /// Waits until this host is due. Returns the delta of this interval instead, if another host has
 /// saved it.
-pub(super) async fn await_turn(
+pub(super) async fn wait_for_turn(
     bucket: &Bucket,
     job: &Job,
     settings: Deltas,
@@ -34,11 +34,11 @@ pub(super) async fn await_turn(
     if job.order == 0 {
         return Ok(None);
     }
-    let patience = STAGGER * job.order.min(MAX_STAGGERS);
+    let stagger_delay = STAGGER * job.order.min(MAX_STAGGERS);
     let now_s = || clock::now_ms() / 1000;
     let start_s =
         now_s() / i64::from(settings.interval_s.max(1)) * i64::from(settings.interval_s.max(1));
-    sleep(patience).await;
+    sleep(stagger_delay).await;
     loop {
         let mut entries = chain::entries(bucket, job, &hour_prefix(start_s)).await?;
         if hour_prefix(now_s()) != hour_prefix(start_s) {
@@ -51,24 +51,27 @@ pub(super) async fn await_turn(
         if let Some(delta) = entries.into_iter().filter(is_current).max() {
             return Ok(Some(delta));
         }
-        let busy = bucket.list(&(chain::folder(job) + BUSY)).await.map_err(store_failure)?;
+        let busy =
+            bucket.list(&(chain::folder(job) + HEARTBEAT_PREFIX)).await.map_err(store_failure)?;
         let is_recent = |host: &Listed| {
-            host.path != job.node.as_str() && host.written_s.abs_diff(now_s()) < patience.as_secs()
+            host.path != job.node.as_str()
+                && host.written_s.abs_diff(now_s()) < stagger_delay.as_secs()
         };
-        // A host that keeps failing slowly must not hold up the others for good.
+        // A host that keeps failing slowly must not hold up the others indefinitely.
         if !busy.iter().any(is_recent) || now_s() - start_s > MAX_WAIT_S {
             return Ok(None);
         }
-        sleep(HEARTBEAT).await;
+        sleep(HEARTBEAT_INTERVAL).await;
     }
 }
 
-/// Keeps the other hosts waiting until it is dropped. If the store fails, they only repeat the
-/// work.
-pub(super) async fn show_progress(bucket: &Bucket, job: &Job) -> Infallible {
+/// Keeps the other hosts waiting until the future is dropped. If a heartbeat cannot be written,
+/// they only repeat the work.
+pub(super) async fn send_heartbeats(bucket: &Bucket, job: &Job) -> Infallible {
     loop {
-        sleep(HEARTBEAT).await;
-        let _ =
-            bucket.replace(&format!("{}{BUSY}{}", chain::folder(job), job.node), Vec::new()).await;
+        sleep(HEARTBEAT_INTERVAL).await;
+        let _ = bucket
+            .replace(&format!("{}{HEARTBEAT_PREFIX}{}", chain::folder(job), job.node), Vec::new())
+            .await;
     }
 }

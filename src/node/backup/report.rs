@@ -14,7 +14,7 @@ use formats::{
 };
 
 use super::{
-    attempt::{Done, Warning},
+    attempt::{CompletedBackup, Warning},
     job, metrics, stock,
 };
 use crate::{clock, failure::Failed, files::root::Root};
@@ -52,7 +52,7 @@ pub(super) fn notice(root: &Root, name: &Name, text: &str) {
 }
 
 /// Records the result of a backup for the provider.
-pub(super) fn record(root: &Root, job: &Job, result: Result<&Done, &str>) {
+pub(super) fn record(root: &Root, job: &Job, result: Result<&CompletedBackup, &str>) {
     let before = job::load_record(root, &job.name);
     let record = match result {
         Ok(done) => Record {
@@ -73,7 +73,8 @@ pub(super) fn record(root: &Root, job: &Job, result: Result<&Done, &str>) {
     write(root, job, record);
 }
 
-/// Adds to the recorded result, once for each part until the next backup succeeds.
+/// Adds a warning to the recorded result. Each part gets at most one, until the next successful
+/// backup resets them.
 pub(super) fn add_warning(root: &Root, job: &Job, (part, text): Warning) {
     let mut record = job::load_record(root, &job.name);
     if !record.failed_parts.iter().any(|failed| failed == part.as_str()) {

@@ -10,7 +10,7 @@ use store::{Bucket, Places, Written};
 
 use super::{
     access,
-    attempt::{BASE, Done, Part, only_in_bucket},
+    attempt::{BASE_TIMEOUT, CompletedBackup, Part, local_copy_skipped_warning},
     ca, chain,
     claim::{self, Turn},
     destination::{directory, open, store_failure},
@@ -41,12 +41,13 @@ pub(crate) async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     let (job, secrets) = job::load(&root, &name).map_err(|failed| failed.with_hint())?;
     let _lock = lock_schedule(&root, &name).await.map_err(|failed| failed.with_hint())?;
     rehearse::clean_up(&root, &name);
-    let is_changed = job::is_changed(&root, &job);
+    let is_changed = job::settings_changed(&root, &job);
     let unconfirmed = match Box::pin(standing::of(&root, &job, &secrets, is_forced)).await {
         Standing::Current => Ok(None),
         Standing::Unconfirmed(why) => Ok(Some(why)),
         Standing::Failed(failed) => Err(failed),
-        // It is not recorded, so the newest backup still becomes overdue if no host takes one.
+        // A skipped run is not recorded, so the newest backup still becomes overdue if no host
+        // takes one.
         Standing::Skipped(why) => {
             report::log(&root, &name, &why);
             return Ok(format!("{why}\n"));
@@ -102,7 +103,7 @@ async fn back_up_and_prune(
     secrets: &Secrets,
     is_forced: bool,
     unconfirmed: Option<String>,
-) -> Result<Done, Failed> {
+) -> Result<CompletedBackup, Failed> {
     let talos = match &job.talos {
         Some(settings) => Some(Box::pin(talos::find(root, job, secrets, settings)).await),
         None => None,
@@ -137,10 +138,10 @@ async fn back_up_and_prune(
     Ok(done)
 }
 
-/// All that a superseded cluster still does. It calls no URL, because those belong to its
-/// successor. Returns the failure.
+/// Writes a local copy, which is the only backup that a superseded cluster still takes. No
+/// monitoring URL is called, because the URLs belong to its successor. Returns the failure.
 async fn keep_local_copy(root: &Root, job: &Job, secrets: &Secrets, marker: &str) -> String {
-    let mut failed = standing::superseded(job, marker);
+    let mut failed = standing::superseded_failure(job, marker);
     if job.directory.is_some() && job.ca_directory.is_none() {
         prune::directory(root, job);
         let copy =
@@ -183,7 +184,7 @@ pub(crate) async fn rehearse(name: &str) -> Result<String, String> {
         Standing::Skipped(why) => why,
         Standing::Failed(failed) => format!("the restore test was postponed: {failed}"),
         Standing::Superseded(marker) => {
-            return Err(standing::superseded(&job, &marker).with_hint());
+            return Err(standing::superseded_failure(&job, &marker).with_hint());
         }
         Standing::Current | Standing::Unconfirmed(_) => rehearse_now(&root, &job, &secrets).await?,
     };
@@ -223,7 +224,8 @@ async fn rehearse_now(root: &Root, job: &Job, secrets: &Secrets) -> Result<Strin
 async fn lock_schedule(root: &Root, name: &Name) -> Result<lock::Lock, Failed> {
     let root = root.clone();
     let lock = format!("backup/{name}");
-    let taken = tokio::task::spawn_blocking(move || lock::take(&root, &lock, "backup", BASE));
+    let taken =
+        tokio::task::spawn_blocking(move || lock::take(&root, &lock, "backup", BASE_TIMEOUT));
     taken.await.map_err(|error| Failed::internal("backup", error))?
 }
 
@@ -250,22 +252,23 @@ async fn attempt(
     secrets: &Secrets,
     is_forced: bool,
     talos: Option<talos_etcd::Source>,
-) -> Result<Done, Failed> {
+) -> Result<CompletedBackup, Failed> {
     if let Some(directory) = &job.ca_directory {
         return ca::attempt(root, job, secrets, is_forced, directory).await;
     }
     let bucket = open(job, secrets.writing.as_ref()).await.map_err(store_failure)?;
     // The first backup with new settings must fail if a later, larger one would.
-    let bucket = bucket.map(|bucket| bucket.always_multipart(job::is_changed(root, job)));
+    let bucket = bucket.map(|bucket| bucket.always_multipart(job::settings_changed(root, job)));
     let source = match talos {
         Some(source) => Origin::Talos(source),
         None => Origin::member(root, job, is_forced).await?,
     };
     let size = source.size_bytes();
-    let limit = BASE + Duration::from_secs(size / MIN_BYTES_PER_SECOND);
+    let limit = BASE_TIMEOUT + Duration::from_secs(size / MIN_BYTES_PER_SECOND);
     let folder = job.folder();
     let must_verify_settings = job::must_verify_settings(root, job);
-    // The timeline of the deltas depends on the settings, which the copy may lose.
+    // The timeline of the deltas depends on the configured settings, and the clone of the job below
+    // may lose its directory.
     let configured = job;
     let mut warnings = source.warnings();
     let mut job = job.clone();
@@ -273,13 +276,14 @@ async fn attempt(
         if bucket.is_none() {
             return Err(failed);
         }
-        warnings.push(only_in_bucket(&failed));
+        warnings.push(local_copy_skipped_warning(&failed));
         job.directory = None;
     }
     let job = &job;
     let claim_bucket = if is_forced { None } else { bucket.as_ref() };
     // A holder aborts at `limit`, so no host takes over from one that is still working.
-    let turn = claim::turn(root, claim_bucket, &folder, job, clock::now_ms(), limit + BASE / 4);
+    let turn =
+        claim::turn(root, claim_bucket, &folder, job, clock::now_ms(), limit + BASE_TIMEOUT / 4);
     let turn = match turn.await {
         Ok(turn) => turn,
         // The bucket is unavailable, but a local copy is better than none.
@@ -298,7 +302,7 @@ async fn attempt(
     {
         let places = Places { bucket: claim_bucket, folder: &folder, directory: None };
         let place = places.path(name);
-        return Ok(Done {
+        return Ok(CompletedBackup {
             text: format!("another host has already taken this backup: {place}"),
             taken_ms: name.taken_s * 1000,
             place,
@@ -324,7 +328,8 @@ async fn attempt(
         claim::release(bucket, claim).await;
     }
     let written = taken?;
-    // One host is enough, and a backup on demand is the remedy.
+    // Only the host that took the backup checks the previous one. A backup on demand skips the
+    // check, because it is the remedy for the warning.
     if !is_forced {
         warnings.extend(Box::pin(stock::check_previous(root, configured, bucket.as_ref())).await);
     }
@@ -333,7 +338,7 @@ async fn attempt(
         && let Some(bucket) = &bucket
         && source.fact.linearizable
         && let Err(failed) =
-            Box::pin(chain::join(root, configured, bucket, source, &written.name)).await
+            Box::pin(chain::link_snapshot(root, configured, bucket, source, &written.name)).await
     {
         let text = format!("Deltas cannot be applied to the latest backup: {}", failed.with_hint());
         warnings.push((Part::Deltas, text));
@@ -349,7 +354,7 @@ async fn attempt(
         started.elapsed().as_secs_f64(),
     );
 
-    Ok(Done {
+    Ok(CompletedBackup {
         text,
         taken_ms: written.manifest.taken_ms,
         place,

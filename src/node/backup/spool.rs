@@ -1,8 +1,8 @@
 //! Keeps reading deltas while the first snapshot of a chain is taken, after which the backlog could
 //! be too large again.
 //!
-//! They wait in unnamed files until that snapshot exists. In the bucket, they would look like
-//! recovery points.
+//! The deltas are buffered in unnamed files until that snapshot exists. In the bucket, they would
+//! look like recovery points.
 
 use std::{fs::File, io, os::unix::fs::FileExt as _, time::Duration};
 
@@ -19,9 +19,9 @@ use crate::{delta::capture, disk_space::free_bytes, failure::Failed, files::root
 
 const DIRECTORY: &str = "/var/lib/etcd-node";
 const INTERVAL: Duration = Duration::from_secs(10);
-/// The member may share the file system.
+/// The space that buffering leaves free, because the member may share the file system.
 const RESERVE_BYTES: u64 = 1 << 30;
-/// Each is an open file, of which a unit gets 1024.
+/// Each buffered delta is an open file, and a unit may have 1024 open files.
 const MAX_DELTAS: usize = 720;
 
 pub(super) struct Spooled {

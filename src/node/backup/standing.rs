@@ -24,28 +24,30 @@ use crate::{
 /// What a run may do.
 #[derive(Debug)]
 pub(super) enum Standing {
-    /// Everything.
+    /// The run may upload and prune.
     Current,
-    /// It may write, but not prune, for this reason.
+    /// The run may upload, but must not prune the bucket. The value is the reason.
     Unconfirmed(String),
-    /// Nothing, for this reason. The other hosts do the work.
+    /// The run is skipped, and the other hosts do the work. The value is the reason.
     Skipped(String),
-    /// Nothing, and no other member is healthy either.
+    /// The run fails: neither this member nor any other is healthy.
     Failed(Failed),
-    /// Only local copies, because of the marker at this location.
+    /// The run may write only local copies. The value is the location of the marker that supersedes
+    /// this host.
     Superseded(String),
 }
 
 /// `is_forced` lets a host without a serving member write, which may save the last copy of the
 /// data.
 pub(super) async fn of(root: &Root, job: &Job, secrets: &Secrets, is_forced: bool) -> Standing {
-    // The control planes decide its history, whichever host asks them.
+    // The history of a Talos cluster comes from its control planes, whichever host queries them.
     if job.talos.is_some() {
         return Standing::Current;
     }
-    let doubt = if job.ca_directory.is_some() { None } else { doubt(root, job).await };
+    let member_fault =
+        if job.ca_directory.is_some() { None } else { check_local_member(root, job).await };
     let mut outage = None;
-    if let Some(why) = &doubt
+    if let Some(why) = &member_fault
         && !is_forced
         && !is_applying(root, job)
     {
@@ -56,17 +58,17 @@ pub(super) async fn of(root: &Root, job: &Job, secrets: &Secrets, is_forced: boo
         };
         outage = Some(failed);
     }
-    match (fence(root, job, secrets).await, outage) {
+    match (check_fence(root, job, secrets).await, outage) {
         (Ok(Some(marker)), _) => Standing::Superseded(marker),
         (_, Some(failed)) => Standing::Failed(failed),
-        (Ok(None), None) => doubt.map_or(Standing::Current, Standing::Unconfirmed),
+        (Ok(None), None) => member_fault.map_or(Standing::Current, Standing::Unconfirmed),
         (Err(failed), None) => Standing::Unconfirmed(failed.to_string()),
     }
 }
 
-/// Why the member on this host may have been removed. Only a member with quorum completes a
-/// linearizable read.
-async fn doubt(root: &Root, job: &Job) -> Option<String> {
+/// Returns a reason if the member on this host may have been removed. Only a member with quorum
+/// completes a linearizable read.
+async fn check_local_member(root: &Root, job: &Job) -> Option<String> {
     let mut query = source::request(job).members.remove(job.node.as_str()).unwrap_or_default();
     // The advertised name of a replaced host may lead to its successor.
     let configuration = bounded::text(&root.at(&job.configuration_file)).unwrap_or_default();
@@ -95,8 +97,9 @@ fn ca_marker(root: &Root, job: &Job) -> Result<CaMarker, Failed> {
     Ok(CaMarker { id, generation, installed_s: file.mtime() })
 }
 
-/// The location of a marker that supersedes this history. Otherwise ensures its own.
-async fn fence(root: &Root, job: &Job, secrets: &Secrets) -> Result<Option<String>, Failed> {
+/// Returns the location of a marker that supersedes this history. If there is none, creates this
+/// history's own marker unless it exists.
+async fn check_fence(root: &Root, job: &Job, secrets: &Secrets) -> Result<Option<String>, Failed> {
     let Some(bucket) = open(job, secrets.writing.as_ref()).await.map_err(store_failure)? else {
         return Ok(None);
     };
@@ -105,7 +108,8 @@ async fn fence(root: &Root, job: &Job, secrets: &Secrets) -> Result<Option<Strin
     let history = job.history();
     let (fence, own) = if job.ca_directory.is_some() {
         folder += &CaMarker::prefix(job);
-        // In this order, an apply that ends meanwhile cannot supersede its own hosts.
+        // List the markers before reading this host's own, so that an apply that ends in between
+        // cannot supersede its own hosts.
         let listed = list(folder.clone()).await?;
         let own = ca_marker(root, job)?;
         (own.fence(&listed, is_applying(root, job)), own.name())
@@ -123,7 +127,7 @@ async fn fence(root: &Root, job: &Job, secrets: &Secrets) -> Result<Option<Strin
 }
 
 /// The failure of a run whose history has ended.
-pub(super) fn superseded(job: &Job, marker: &str) -> Failed {
+pub(super) fn superseded_failure(job: &Job, marker: &str) -> Failed {
     if job.ca_directory.is_some() {
         let message = format!(
             "this host has missed an apply of backup schedule {}, so it is superseded and uploads \

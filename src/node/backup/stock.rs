@@ -1,4 +1,4 @@
-//! What a destination still holds, and how much more fits.
+//! Checks that earlier backups still exist, and that the local directory has space for more.
 
 use std::path::Path;
 
@@ -19,7 +19,11 @@ use crate::{
 const WAL_RESERVE_BYTES: u64 = 384 << 20;
 
 /// Whether a recorded backup still exists. A user may have emptied the store.
-pub(super) async fn has(bucket: Option<&Bucket>, job: &Job, object: &str) -> Result<bool, Failed> {
+pub(super) async fn backup_exists(
+    bucket: Option<&Bucket>,
+    job: &Job,
+    object: &str,
+) -> Result<bool, Failed> {
     let Some(bucket) = bucket else { return Ok(Path::new(object).exists()) };
     let start = format!("s3://{}/", bucket.name());
     let folder = job.folder();
@@ -36,7 +40,7 @@ pub(super) async fn check_previous(
     let before = job::load_record(root, &job.name);
     let age_days = (clock::now_ms() - before.verified_ms) / 86_400_000;
     let is_due = before.fingerprint == job.fingerprint() && age_days < job.retention.days.into();
-    (is_due && !has(bucket, job, &before.object).await.ok()?).then(|| {
+    (is_due && !backup_exists(bucket, job, &before.object).await.ok()?).then(|| {
         let text = format!("The previous backup was deleted before it expired: {}.", before.object);
         (Part::PreviousBackup, text)
     })

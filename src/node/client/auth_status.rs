@@ -20,7 +20,7 @@ pub(super) struct AuthStatusResponse {
     pub(super) revision: u64,
 }
 
-/// The answer needs quorum.
+/// Sends the request, which etcd answers only with quorum.
 pub(super) async fn read(
     channel: Channel,
     token: Option<String>,

@@ -35,7 +35,7 @@ pub(crate) async fn connect(root: &Root, query: &EtcdQuery) -> Result<Client, Fa
 
 pub(crate) struct Connection {
     pub(crate) version: Version,
-    gate: Gate,
+    gate: VersionGate,
     query: EtcdQuery,
     channel: etcd_client::Channel,
 }
@@ -43,10 +43,12 @@ pub(crate) struct Connection {
 impl Connection {
     pub(crate) async fn open(root: &Root, query: &EtcdQuery) -> Result<Self, Failed> {
         let query = with_current_endpoint(root, query).await;
-        let (version, channel) = Box::pin(contact(root, &query)).await?;
+        let (version, channel) = Box::pin(connect_and_read_version(root, &query)).await?;
         let signer = Signer::load(root, &query);
-        let gate =
-            Gate { oldest: version.oldest(signer.is_some()), is_undecided: version.is_undecided() };
+        let gate = VersionGate {
+            oldest: version.oldest(signer.is_some()),
+            is_undecided: version.is_undecided(),
+        };
         let mut connection = Self {
             gate,
             channel: service(move |request| gate.send(channel.clone(), request)),
@@ -123,12 +125,12 @@ where
 
 /// Lets a request through only if every member can apply it.
 #[derive(Clone, Copy)]
-struct Gate {
+struct VersionGate {
     oldest: Minor,
     is_undecided: bool,
 }
 
-impl Gate {
+impl VersionGate {
     fn check(self, request: &str) -> Result<(), Status> {
         etcd_request::check(request, self.oldest).map_err(|why| {
             let message = format!("{request} was not sent: {why}");
@@ -154,7 +156,10 @@ impl Gate {
 }
 
 /// Connects, and reads the member's version.
-async fn contact(root: &Root, query: &EtcdQuery) -> Result<(Version, Channel), Failed> {
+async fn connect_and_read_version(
+    root: &Root,
+    query: &EtcdQuery,
+) -> Result<(Version, Channel), Failed> {
     let unanswered = |why: String| Failed::new(Kind::NotYet, &query.endpoint, why);
     let attempts = async {
         // Without TLS, etcd takes every HTTP/2 connection for gRPC.
@@ -191,7 +196,7 @@ mod tests {
         let url = format!("http://{}", listener.local_addr().expect("an address"));
         let endpoint = Endpoint::from_shared(url).expect("a URL");
         let channel = endpoint.timeout(limit(&EtcdQuery::default())).connect_lazy();
-        let gate = Gate { oldest: Minor(4), is_undecided: false };
+        let gate = VersionGate { oldest: Minor(4), is_undecided: false };
         let channel = service(move |request| gate.send(channel.clone(), request));
         let status = auth_status::read(channel, None).await.expect_err("a refusal");
         assert_eq!(

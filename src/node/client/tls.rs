@@ -56,8 +56,8 @@ fn client(root: &Root, query: &EtcdQuery) -> Result<trust::Builder, Failed> {
     Ok(verifier::client(pins.filter_map(fingerprint).collect(), roots, server_name(query)?))
 }
 
-/// Only the member judges the certificate. rustls would reject some that etcd accepts, such as
-/// those of X.509 version 1.
+/// Loads the client certificate without validating it, which is left to the member. rustls would
+/// reject some that etcd accepts, such as those of X.509 version 1.
 fn identity(root: &Root, query: &EtcdQuery) -> Result<CertifiedKey, Failed> {
     let chain: Vec<_> =
         pem::certificates(&read(root, &query.certificate_path)?).flatten().collect();

@@ -28,7 +28,8 @@ use crate::{
     secret::Secret,
 };
 
-/// Each request has a new token, so this only has to exceed the clock difference between two hosts.
+/// Each request has a new token, so the lifetime only has to exceed the clock difference between
+/// two hosts.
 const LIFETIME_S: i64 = 3600;
 
 /// etcd rejects a token whose revision is below that of its users and roles, which never gets this

@@ -19,7 +19,8 @@ use crate::files::bounded;
 /// deltas` measures.
 const MAX_BYTES: u64 = 48 << 20;
 
-/// What a change counts for besides its record, because the member builds an event for each.
+/// The bytes that are counted for each change in addition to its record, because the member builds
+/// an event for each.
 const EVENT_BYTES: u64 = 200;
 
 /// The least space that a change takes in the file: its header in the page, its revision, and a key
@@ -38,8 +39,8 @@ pub enum Backlog {
 }
 
 impl Backlog {
-    /// What follows from the size of the whole database.
-    pub(crate) fn within(used_bytes: u64) -> Self {
+    /// Estimates the backlog from the size of the whole database, which is its upper bound.
+    pub(crate) fn from_database_size(used_bytes: u64) -> Self {
         let most = (used_bytes / MIN_STORED_BYTES).saturating_mul(MIN_STORED_BYTES + EVENT_BYTES);
         if (1..=MAX_BYTES).contains(&most) { Self::Small } else { Self::Unknown }
     }

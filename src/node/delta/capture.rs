@@ -80,7 +80,7 @@ pub struct Position {
 }
 
 impl Position {
-    /// Reads it with quorum.
+    /// Reads the position with a linearizable read, which requires quorum.
     pub async fn read(client: &mut Client) -> Result<Self, CaptureError> {
         let read = client.get(PROBE_KEY, Some(GetOptions::new().with_count_only())).await?;
         let header = read.header().ok_or_else(|| interrupted("a response has no header"))?;
@@ -114,7 +114,7 @@ pub async fn capture(
         chunk: Vec::new(),
         leases: BTreeSet::new(),
         reached: from,
-        unsaved: from,
+        first_unsaved: from,
         to,
     };
     let timeline = entry.timeline.to_string();
@@ -145,7 +145,7 @@ struct Capture<'a> {
     /// The revision of the last event, or the one that the delta starts from.
     reached: i64,
     /// The first revision of which no event has been written.
-    unsaved: i64,
+    first_unsaved: i64,
     to: i64,
 }
 
@@ -161,7 +161,7 @@ impl Capture<'_> {
         };
         let mut watcher = self.client.watch_client().max_decoding_message_size(limit);
         let mut stream = watcher.watch("", Some(options)).await?;
-        let revisions = self.unsaved..=self.to;
+        let revisions = self.first_unsaved..=self.to;
         let mut is_ending = false;
         loop {
             let response = match timeout(IDLE_TIMEOUT, stream.message()).await {
@@ -228,7 +228,7 @@ impl Capture<'_> {
         }
         let pair = event.kv().ok_or(skipped)?;
         self.reached = revision;
-        self.unsaved = revision + 1;
+        self.first_unsaved = revision + 1;
         let key = Key::new(pair.key());
         let line = match event.event_type() {
             EventType::Delete => Line::Delete { revision, key },

@@ -8,7 +8,8 @@ use crate::{
     proto::{BackupSecrets, File, Item, failure::Kind, item::Item as Desired},
 };
 
-/// The file that the item stands for. No error quotes the parser, which could quote a secret.
+/// Expands the item into its file. The parser's errors are not passed on, because they could quote
+/// a secret.
 pub(super) fn expand(root: &Root, item: &BackupSecrets) -> Result<Vec<Item>, Failed> {
     let path = &item.path;
     let given: Secrets = serde_json::from_slice(&item.given)

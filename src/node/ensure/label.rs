@@ -11,9 +11,9 @@ const SELINUX: &str = "/sys/fs/selinux/enforce";
 
 /// The paths that a call creates or replaces. Other paths keep their labels, which an operator may
 /// have set.
-pub(crate) struct Written(Vec<String>);
+pub(crate) struct PathsToRelabel(Vec<String>);
 
-impl Written {
+impl PathsToRelabel {
     /// Starts with those of `paths` and their parents that do not exist yet.
     pub(crate) fn missing<'a>(root: &Root, paths: impl Iterator<Item = &'a str>) -> Self {
         let paths = paths.filter(|path| path.starts_with('/'));
@@ -51,7 +51,7 @@ mod tests {
         let host = TestHost::new();
         host.write("/srv/existing", "");
         let paths = ["/srv/existing", "/srv/bin/etcd", "etcd"];
-        let written = Written::missing(host.root(), paths.into_iter());
+        let written = PathsToRelabel::missing(host.root(), paths.into_iter());
         assert_eq!(written.0, ["/srv/bin", "/srv/bin/etcd"]);
     }
 }

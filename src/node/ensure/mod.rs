@@ -32,7 +32,7 @@ pub(crate) use directory::{
     check_not_unmanaged_data, create_parents, is_populated, secure_preexisting,
 };
 pub(crate) use file::{DesiredFile, Sharing};
-pub(crate) use label::Written;
+pub(crate) use label::PathsToRelabel;
 pub(crate) use link::{create as create_link, track as track_link, version as binary_version};
 pub(crate) use mount::{check_mounted, mount_point};
 pub(crate) use timer_helper::{
@@ -73,7 +73,7 @@ pub(crate) fn ensure(
     let recorded = ledger.clone();
     let mut outcomes = Vec::new();
     let mut units_changed = false;
-    let mut written = Written::missing(root, expanded.iter().flatten().map(label));
+    let mut written = PathsToRelabel::missing(root, expanded.iter().flatten().map(label));
     for (item, parts) in request.items.iter().zip(&expanded) {
         let mut outcome = Outcome::NotNeeded;
         for part in parts {
@@ -105,8 +105,8 @@ pub(crate) fn ensure(
     Ok(EnsureResponse { outcomes })
 }
 
-/// Before edited files are repaired, notes which services have loaded them. Those of other owners
-/// share the trusted roots. A failure must not block the repair.
+/// Before edited files are repaired, records which services have loaded them. That includes the
+/// services of other owners, which share the trusted roots. A failure must not block the repair.
 fn preserve_loaded(root: &Root, ledger: &Ledger, paths: &[&str]) {
     let is_hashed =
         |path: &&str| ledger.find(path, &[]).is_some_and(|(_, hash, _)| !hash.is_empty());

@@ -22,7 +22,8 @@ use crate::{
     proto::{File, Item, Revocations, item::Item as Desired},
 };
 
-/// The files that the item stands for. No serial number that any of them has is ever dropped.
+/// Expands the item into the list, the CRL and its copy. A serial number in any of these files is
+/// never dropped.
 pub(super) fn expand(root: &Root, item: &Revocations) -> Result<Vec<Item>, Failed> {
     let cluster = Name::parse(&item.cluster)
         .map_err(|error| Failed::invalid(&item.cluster, error.to_string()))?;
@@ -59,7 +60,7 @@ pub(super) fn expand(root: &Root, item: &Revocations) -> Result<Vec<Item>, Faile
             ..File::default()
         })),
     };
-    // The list comes last, so that the CRL has whatever it shows.
+    // The list comes last, so that every serial number in it is already in the CRL.
     let files = [(copy, der.clone()), (crl, der), (list, text)];
     Ok(files.map(file).into())
 }

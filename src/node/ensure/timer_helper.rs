@@ -30,7 +30,7 @@ const OWN_BINARY: &str = "/proc/self/exe";
 
 /// Installs or repairs the helper and its own files.
 pub(super) fn install(root: &Root, ledger: &mut Ledger) -> Result<Outcome, Failed> {
-    let outcome = point(root)?;
+    let outcome = update_link(root)?;
     own_files::protect(root)?;
     if Ledger::lost_file(root).is_some() {
         ledger.save(root)?;
@@ -44,7 +44,7 @@ pub(super) fn install(root: &Root, ledger: &mut Ledger) -> Result<Outcome, Faile
 }
 
 /// Points the timers to this helper, unless they already use a newer one.
-fn point(root: &Root) -> Result<Outcome, Failed> {
+fn update_link(root: &Root) -> Result<Outcome, Failed> {
     let is_newer = version(root)
         .and_then(|installed| {
             Some((Version::parse(&installed).ok()?, Version::parse(record::VERSION).ok()?))
@@ -99,7 +99,7 @@ pub(crate) fn version(root: &Root) -> Option<String> {
     describe(root).map(|(version, _)| version)
 }
 
-/// The same, and whether it is another build than this one.
+/// The version of the helper that timers use, and whether its build differs from this one.
 pub(crate) fn describe(root: &Root) -> Option<(String, bool)> {
     let path = root.at(CURRENT).join(NAME);
     if !path.exists() {
@@ -128,7 +128,7 @@ mod tests {
             let current = host.root().at(CURRENT);
             atomic::link(&current, &host.root().at(&installed).to_string_lossy()).expect("a link");
             let root = host.root().clone();
-            let (found, outcome) = on_a_thread(move || (super::version(&root), point(&root)));
+            let (found, outcome) = on_a_thread(move || (super::version(&root), update_link(&root)));
             assert_eq!(found.as_deref(), Some(version));
             outcome.expect("pointed")
         };

@@ -15,7 +15,7 @@ use crate::{
     transit,
 };
 
-/// The file that the item stands for.
+/// Expands the item into the key file, with a generated or a decrypted key.
 pub(super) fn expand(key: &TokenKey) -> Result<Vec<Item>, Failed> {
     let content = if key.sealed.is_empty() {
         let generated = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256);

@@ -46,7 +46,8 @@ fn find(root: &Root, ledger: &Ledger, cluster: &str) -> Result<(String, EtcdQuer
     })
 }
 
-/// A flag of the user replaces ours. A variable, which may be left from another cluster, does not.
+/// A flag that the user passes replaces the default. The matching `ETCDCTL_` variables are removed,
+/// because they may be left from another cluster.
 #[expect(clippy::disallowed_methods, reason = "it replaces this process")]
 fn command(binary: &str, query: &EtcdQuery, arguments: &[String]) -> Command {
     let mut command = Command::new(binary);

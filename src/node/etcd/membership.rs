@@ -164,7 +164,7 @@ pub(crate) fn set_data_aside(root: &Root, request: &SetDataAsideRequest) -> Resu
         check_unused(root, owner, path)?;
         true
     } else {
-        stopped_data(root, owner, path, unit)?
+        check_stopped_data(root, owner, path, unit)?
     };
     Ok(remove::set_aside(root, path, is_created, *now_ms)?.unwrap_or_default())
 }
@@ -184,7 +184,7 @@ fn check_unused(root: &Root, owner: &str, path: &str) -> Result<(), Failed> {
 
 /// Checks that a data directory is the owner's, and that its member is stopped. Returns whether
 /// the helper has created it.
-pub(super) fn stopped_data(
+pub(super) fn check_stopped_data(
     root: &Root,
     owner: &str,
     path: &str,

@@ -64,12 +64,12 @@ pub(crate) async fn change(root: &Root, request: &ChangeRbacRequest) -> Result<(
     let mut client = connection.client().await?;
     let failed = |error| etcd_failed(&query, &error);
     let client = &mut client;
-    // These delete a user before they add it again, and must not be refused in between.
+    // These actions may delete a user before they add it again, and must not be refused in between.
     if matches!(request.action(), Action::Enable | Action::SetPassword) {
         connection.check(USER_ADD)?;
     }
     let result = match request.action() {
-        // etcd refuses to delete root now.
+        // etcd refuses to delete the user root while authentication is enabled.
         Action::Enable if connection.has_authentication().await? => {
             client.user_change_password(ROOT_USER, random_password()?).await.map(drop)
         }
@@ -86,14 +86,14 @@ pub(crate) async fn change(root: &Root, request: &ChangeRbacRequest) -> Result<(
             ));
         }
         Action::Disable => client.auth_disable().await.map(drop),
-        Action::CreateRole => except(EXISTS, client.role_add(role).await),
-        Action::DeleteRole => except(NOT_FOUND, client.role_delete(role).await),
+        Action::CreateRole => ignore_error(EXISTS, client.role_add(role).await),
+        Action::DeleteRole => ignore_error(NOT_FOUND, client.role_delete(role).await),
         Action::GrantPermission => grant(client, role, &permission).await,
         Action::RevokePermission => revoke(client, role, &permission).await,
-        Action::CreateUser => except(EXISTS, add_user(client, user, &request.password).await),
-        Action::DeleteUser => except(NOT_FOUND, client.user_delete(user).await),
+        Action::CreateUser => ignore_error(EXISTS, add_user(client, user, &request.password).await),
+        Action::DeleteUser => ignore_error(NOT_FOUND, client.user_delete(user).await),
         Action::GrantRole => client.user_grant_role(user, role).await.map(drop),
-        Action::RevokeRole => except(NOT_GRANTED, client.user_revoke_role(user, role).await),
+        Action::RevokeRole => ignore_error(NOT_GRANTED, client.user_revoke_role(user, role).await),
         // etcd cannot remove a password, and recreating the user would interrupt its certificate
         // clients.
         Action::SetPassword if request.password.is_empty() => {
@@ -117,7 +117,7 @@ fn check_root(root: &Root, query: &EtcdQuery) -> Result<(), Failed> {
 }
 
 /// Treats the error that contains `part` as success.
-fn except<T>(part: &str, result: Result<T, Error>) -> Result<(), Error> {
+fn ignore_error<T>(part: &str, result: Result<T, Error>) -> Result<(), Error> {
     match result {
         Err(error) if !message_contains(&error, part) => Err(error),
         _ => Ok(()),
@@ -131,9 +131,9 @@ fn message_contains(error: &Error, part: &str) -> bool {
 /// Recreates the user root first. While authentication was disabled, any client could give it a
 /// password.
 async fn enable(client: &mut Client) -> Result<(), Error> {
-    except(NOT_FOUND, client.user_delete(ROOT_USER).await)?;
+    ignore_error(NOT_FOUND, client.user_delete(ROOT_USER).await)?;
     add_user(client, ROOT_USER, "").await?;
-    except(EXISTS, client.role_add(ROOT_USER).await)?;
+    ignore_error(EXISTS, client.role_add(ROOT_USER).await)?;
     client.user_grant_role(ROOT_USER, ROOT_USER).await?;
     client.auth_enable().await.map(drop)
 }
@@ -211,5 +211,5 @@ async fn grant(client: &mut Client, role: &str, permission: &EtcdPermission) -> 
 async fn revoke(client: &mut Client, role: &str, permission: &EtcdPermission) -> Result<(), Error> {
     let range = RoleRevokePermissionOptions::new().with_range_end(permission.range_end.clone());
     let revoked = client.role_revoke_permission(role, permission.key.clone(), Some(range));
-    except(NOT_GRANTED, revoked.await)
+    ignore_error(NOT_GRANTED, revoked.await)
 }

@@ -141,7 +141,7 @@ impl<'a> NewData<'a> {
             let (parent, name) = path.rsplit_once('/').unwrap_or_default();
             let kept = Tree::open(&root.checked_path(kept)?)?;
             let parent = Tree::open(Path::new(parent))?;
-            kept.private(name)?.give_to(self.ids)?;
+            kept.private_subdirectory(name)?.give_to(self.ids)?;
             let moved = kept.move_entry(name.as_ref(), &parent, name.as_ref());
             moved.map_err(|error| {
                 Failed::io("moving the restored data to", Path::new(path), &error)

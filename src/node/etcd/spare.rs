@@ -13,7 +13,7 @@ use crate::{
 
 /// Why the local member must keep serving.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Needed {
+pub(super) enum StopRefusal {
     #[error("the local member is not healthy")]
     LocalUnhealthy,
     #[error("{0}")]
@@ -32,13 +32,13 @@ fn allows_maintenance(fact: &EtcdFact) -> bool {
 }
 
 /// Checks that the local member's member list and alarms can be relied on.
-pub(super) fn check_local(local: &EtcdFact) -> Result<(), Needed> {
+pub(super) fn check_local(local: &EtcdFact) -> Result<(), StopRefusal> {
     if !allows_maintenance(local) {
-        Err(Needed::LocalUnhealthy)
+        Err(StopRefusal::LocalUnhealthy)
     } else if local.error.is_empty() {
         Ok(())
     } else {
-        Err(Needed::Unanswered(local.error.clone()))
+        Err(StopRefusal::Unanswered(local.error.clone()))
     }
 }
 
@@ -52,19 +52,20 @@ pub(super) async fn check_others(
     root: &Root,
     own: &EtcdQuery,
     local: &EtcdFact,
-) -> Result<(), Needed> {
+) -> Result<(), StopRefusal> {
     let probes = other_voters(local).map(|member| async move {
         let endpoint = member.client_urls.first().cloned().unwrap_or_default();
         observe::member(root, &EtcdQuery { endpoint, ..own.clone() }).await
     });
-    judge(local, &join_all(probes).await)
+    check_probe_results(local, &join_all(probes).await)
 }
 
-fn judge(local: &EtcdFact, others: &[EtcdFact]) -> Result<(), Needed> {
+fn check_probe_results(local: &EtcdFact, others: &[EtcdFact]) -> Result<(), StopRefusal> {
     for (member, fact) in other_voters(local).zip(others) {
-        // The name in a client URL may now mean another machine.
-        let is_it = fact.member_id == member.id;
-        if !is_it || !allows_maintenance(fact) || fact.leader_id != others[0].leader_id {
+        // The name in a client URL may now resolve to another host.
+        let is_expected_member = fact.member_id == member.id;
+        if !is_expected_member || !allows_maintenance(fact) || fact.leader_id != others[0].leader_id
+        {
             let unstarted = || format!("member {:x}", member.id);
             let name = Some(member.name.clone()).filter(|name| !name.is_empty());
             // The layers of the HTTP client before the last cause mean nothing to an operator.
@@ -72,11 +73,11 @@ fn judge(local: &EtcdFact, others: &[EtcdFact]) -> Result<(), Needed> {
                 "" => String::new(),
                 error => format!(" ({}: {error})", fact.endpoint),
             };
-            return Err(Needed::Unhealthy(name.unwrap_or_else(unstarted), cause));
+            return Err(StopRefusal::Unhealthy(name.unwrap_or_else(unstarted), cause));
         }
     }
     let is_allowed = Quorum::of(others.len() + 1).allows_disruption(others.len());
-    is_allowed.then_some(()).ok_or(Needed::NoQuorum)
+    is_allowed.then_some(()).ok_or(StopRefusal::NoQuorum)
 }
 
 /// Transfers leadership to another voter, if the local member has it.
@@ -117,9 +118,9 @@ mod tests {
 
     #[test]
     fn one_of_three_and_a_single_member_can_be_spared_but_not_one_of_two() {
-        assert_eq!(judge(&member(1, 3), &[member(2, 3), member(3, 3)]), Ok(()));
-        assert_eq!(judge(&member(1, 1), &[]), Ok(()));
-        assert_eq!(judge(&member(1, 2), &[member(2, 2)]), Err(Needed::NoQuorum));
+        assert_eq!(check_probe_results(&member(1, 3), &[member(2, 3), member(3, 3)]), Ok(()));
+        assert_eq!(check_probe_results(&member(1, 1), &[]), Ok(()));
+        assert_eq!(check_probe_results(&member(1, 2), &[member(2, 2)]), Err(StopRefusal::NoQuorum));
     }
 
     #[test]
@@ -131,8 +132,8 @@ mod tests {
             EtcdFact { leader_id: 3, ..third },
             member(2, 3),
         ] {
-            let refusal = judge(&member(1, 3), &[member(2, 3), faulty]);
-            assert_eq!(refusal, Err(Needed::Unhealthy("m3".to_owned(), String::new())));
+            let refusal = check_probe_results(&member(1, 3), &[member(2, 3), faulty]);
+            assert_eq!(refusal, Err(StopRefusal::Unhealthy("m3".to_owned(), String::new())));
         }
     }
 }

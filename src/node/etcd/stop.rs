@@ -15,11 +15,11 @@ use crate::{
     system::unit::end_member,
 };
 
-/// The member keeps serving meanwhile.
+/// The time limit of the leadership transfer, during which the member keeps serving.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Stops the member with this configuration file. Whenever that is not known to be safe, systemd
-/// stops it afterwards.
+/// Stops the member with this configuration file. If that is not known to be safe, this command
+/// leaves the member running, and systemd stops it afterwards.
 pub(crate) async fn run(configuration: &str) -> Result<String, String> {
     // systemd also runs this command after the member has exited by itself.
     let Some(pid) = std::env::var("MAINPID").ok().and_then(|pid| pid.parse().ok()) else {

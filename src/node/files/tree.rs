@@ -31,7 +31,7 @@ const ITSELF: &str = "";
 /// A directory that contains only this counts as empty.
 pub(crate) const LOST_AND_FOUND: &str = "lost+found";
 /// The directory for data that was moved aside. It is beside the data directory, or inside it.
-pub(crate) const KEPT: &str = "deleted";
+pub(crate) const SET_ASIDE_DIRECTORY: &str = "deleted";
 
 /// The maximum number of nested directories held open. A process may open about 1,000 files, and
 /// etcd's data has three levels.
@@ -77,7 +77,7 @@ impl Tree {
 
     /// Opens a directory whose ancestors another user may control. No component may be a symbolic
     /// link.
-    pub(crate) fn reach(root: &Root, path: &str) -> Result<Self, Failed> {
+    pub(crate) fn open_without_links(root: &Root, path: &str) -> Result<Self, Failed> {
         root.checked_path(path)?;
         let mut held = Self::open(&root.at(""))?;
         for part in Path::new(path.trim_start_matches('/')) {
@@ -178,7 +178,7 @@ impl Tree {
     /// Like [`Self::is_populated`], but also ignores data that was moved aside.
     pub(crate) fn holds_data(&self) -> bool {
         let names = self.names().unwrap_or_default();
-        names.iter().any(|name| name != KEPT && name != LOST_AND_FOUND)
+        names.iter().any(|name| name != SET_ASIDE_DIRECTORY && name != LOST_AND_FOUND)
     }
 
     /// Opens an entry. Returns `None` if it no longer exists: a running etcd deletes old WAL files.
@@ -387,7 +387,7 @@ impl Tree {
 
     /// Opens or creates a subdirectory that only root can access. If the service user created it,
     /// root takes ownership before it is used.
-    pub(crate) fn private(&self, name: &str) -> Result<Self, Failed> {
+    pub(crate) fn private_subdirectory(&self, name: &str) -> Result<Self, Failed> {
         let path = self.path.join(name);
         match rustix::fs::mkdirat(&self.directory, name, Mode::RWXU) {
             Err(error) if error != Errno::EXIST => {
@@ -409,7 +409,7 @@ impl Tree {
     }
 
     /// Returns `base`, with a numeric suffix if that name is taken.
-    pub(crate) fn unused(&self, base: &str) -> String {
+    pub(crate) fn unused_name(&self, base: &str) -> String {
         let mut name = base.to_owned();
         let mut count = 1;
         while self.entry(OsStr::new(&name)).is_some() {
@@ -567,7 +567,7 @@ mod tests {
         assert_eq!(tree.names().expect("read"), Vec::<OsString>::new());
         assert!(theirs.join("wal/0.wal").exists());
         symlink(&theirs, data.join("deleted")).expect("a link");
-        assert_error(tree.private("deleted"), "Not a directory");
+        assert_error(tree.private_subdirectory("deleted"), "Not a directory");
         let refused = Tree::open(&data.join("deleted")).err();
         let hint = refused.map(|failed| failed.0.hint).unwrap_or_default();
         assert!(hint.starts_with("Run `rm "), "{hint}");

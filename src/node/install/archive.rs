@@ -181,7 +181,7 @@ fn extract(binaries: &[InstallBinary], tar: impl Read, to: &Path) -> io::Result<
         let best = binaries
             .iter()
             .enumerate()
-            .map(|(at, binary)| (at, fit(&binary.member, &member)))
+            .map(|(at, binary)| (at, match_member(&binary.member, &member)))
             .find(|(at, fit)| *fit > found[*at]);
         if let Some((at, fit)) = best {
             write(&mut entry, &to.join(&binaries[at].name))?;
@@ -191,7 +191,7 @@ fn extract(binaries: &[InstallBinary], tar: impl Read, to: &Path) -> io::Result<
     Ok(found)
 }
 
-fn fit(requested: &str, member: &str) -> Match {
+fn match_member(requested: &str, member: &str) -> Match {
     let last = |path: &str| path.rsplit('/').next().unwrap_or_default().to_owned();
     if requested == member {
         Match::Path

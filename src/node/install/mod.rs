@@ -46,7 +46,8 @@ pub(crate) fn install(
         lock::take(root, &lock::name_of("install", &header.directory), operator, LOCK_TIMEOUT)?;
     let links = header.binaries.iter().flat_map(|binary| &binary.links);
     let paths = links.map(|link| link.path.as_str());
-    let mut written = ensure::Written::missing(root, paths.chain([header.directory.as_str()]));
+    let mut written =
+        ensure::PathsToRelabel::missing(root, paths.chain([header.directory.as_str()]));
     if let Some(binaries) = present(root, header)? {
         track(root, header, &binaries, operator, |_| Ok(()))?;
         written.relabel(root);
@@ -88,7 +89,8 @@ pub(crate) fn install(
     for binary in &binaries {
         written.add(&binary.path);
     }
-    // Before their identities are recorded, because a new label changes a file's ctime.
+    // Relabel the binaries before their identities are recorded, because a new label changes a
+    // file's ctime.
     written.relabel(root);
     confirm(root, header, &binaries, operator)?;
     permissions::repair(root, header)?;

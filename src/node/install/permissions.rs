@@ -31,7 +31,8 @@ pub(super) fn repair(root: &Root, header: &InstallHeader) -> Result<bool, Failed
     let ledger = Ledger::load(root)?;
     let ids = record::root_ids();
     let links = header.binaries.iter().flat_map(|binary| &binary.links);
-    // What is above a custom directory of links may belong to an application.
+    // The parents of a custom link directory may belong to an application, so they are repaired
+    // only if the helper created them.
     let above = links.flat_map(|link| {
         let own = Path::new(&link.path).parent();
         let is_ours =

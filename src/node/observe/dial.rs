@@ -21,8 +21,8 @@ pub(super) struct Dials {
     pub(super) cut_off: HashMap<String, String>,
 }
 
-/// A name that does not resolve has no result. One with several addresses has the best of theirs,
-/// because etcd tries each.
+/// A name that does not resolve has no result. A name with several addresses gets the best result
+/// among them, because etcd tries each.
 pub(super) async fn all(root: &Root, ports: &[String]) -> Dials {
     let attempts = ports.iter().map(|port| async move {
         if !port.contains(':') {

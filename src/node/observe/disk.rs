@@ -13,7 +13,7 @@ use crate::{
     proto::EtcdQuery,
 };
 
-/// Together they outlast two syncs of a second.
+/// Together, the probes last longer than two syncs of one second each.
 const PROBES: u32 = 5;
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -27,7 +27,7 @@ pub(super) async fn recent_fsync_ms(root: &Root, query: &EtcdQuery) -> Option<u3
         let list = client.alarm(etcd_client::AlarmAction::Get, etcd_client::AlarmType::None, None);
         let _ = tokio::join!(timeout(PROBE_INTERVAL, list), sleep(PROBE_INTERVAL));
     }
-    between(&before, &get(root, query, "metrics").await.ok()?)
+    p90_between_ms(&before, &get(root, query, "metrics").await.ok()?)
 }
 
 /// The upper bound of each bucket in seconds, and its cumulative count.
@@ -39,7 +39,7 @@ fn buckets(metrics: &str) -> impl Iterator<Item = (f64, f64)> {
     })
 }
 
-fn between(before: &str, after: &str) -> Option<u32> {
+fn p90_between_ms(before: &str, after: &str) -> Option<u32> {
     let recent = buckets(before).zip(buckets(after));
     let recent: Vec<_> = recent.map(|((_, old), (limit, new))| (limit, new - old)).collect();
     // Rounding down ignores one outlier among few syncs.
@@ -63,13 +63,13 @@ mod tests {
 
     #[test]
     fn only_the_syncs_between_the_samples_count() {
-        let after = |counts| between(&sample([8000, 8000, 9000, 9000]), &sample(counts));
+        let after = |counts| p90_between_ms(&sample([8000, 8000, 9000, 9000]), &sample(counts));
         assert_eq!(after([8000, 8000, 9002, 9002]), Some(2048), "slow after a healthy period");
         assert_eq!(after([8005, 8005, 9005, 9005]), Some(1), "fast after a slow period");
         assert_eq!(after([8004, 8004, 9005, 9005]), Some(1), "one outlier");
         assert_eq!(after([8000, 8000, 9000, 9001]), Some(60_000), "beyond the last bound");
         assert_eq!(after([8000, 8000, 9000, 9000]), None, "no sync");
         assert_eq!(after([3, 3, 3, 3]), None, "a restart");
-        assert_eq!(between("other 1\n", "other 2\n"), None);
+        assert_eq!(p90_between_ms("other 1\n", "other 2\n"), None);
     }
 }

@@ -44,14 +44,14 @@ pub(crate) fn health(fact: &EtcdFact) -> MemberHealth {
 /// second, longer probe.
 pub(crate) async fn fact(root: &Root, query: &EtcdQuery) -> EtcdFact {
     let query = &with_current_endpoint(root, query).await;
-    let mut fact = Box::pin(probe_patiently(root, query)).await;
+    let mut fact = Box::pin(probe_with_retry(root, query)).await;
     if query.disk && fact.reachable {
         fact.disk_ms = Box::pin(disk::recent_fsync_ms(root, query)).await;
     }
     fact
 }
 
-async fn probe_patiently(root: &Root, query: &EtcdQuery) -> EtcdFact {
+async fn probe_with_retry(root: &Root, query: &EtcdQuery) -> EtcdFact {
     if query.timeout_ms != 0 {
         return attempt(root, query).await;
     }
@@ -163,7 +163,8 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
     if fact.linearizable && has_alarm(fact, &Alarm::Corrupt) {
         fact.data_hash = data_hash(root, query).await;
     }
-    // A join of 3.4 depends on the answer, which such a member gives to any client.
+    // Joining a 3.4 cluster depends on whether authentication is enabled, which a 3.4 member
+    // reports to any client.
     let is_oldest = Minor::parse(&fact.version) == Some(Minor::OLDEST_JOINED);
     if fact.linearizable && (is_oldest || authenticates_as_root(root, query)) {
         fact.has_authentication = connection.has_authentication().await.ok();
@@ -176,7 +177,8 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
     Ok(())
 }
 
-/// See [`formats::etcd::divergence`]. A change of the leader, or a restart in between, gives none.
+/// See [`formats::etcd::divergence`]. Returns `None` if the leader changed or the member restarted
+/// between the two responses.
 fn position(first: &StatusResponse, second: &StatusResponse) -> Option<LogPosition> {
     let first_index = first.raft_applied_index();
     let last_index = second.raft_index();

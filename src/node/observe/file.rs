@@ -76,8 +76,8 @@ pub(super) fn fact(
         } else if let Some(pending) = pending
             && !fact.secrets.is_empty()
         {
-            // It was killed before the write. The manifest already has the new secrets version, so
-            // the old secrets must not count as intact.
+            // The run was killed before the write. The manifest already has the new secrets
+            // version, so the old secrets must not count as intact.
             pending.clone_into(&mut fact.recorded_sha256);
         }
         Kind::File

@@ -11,7 +11,7 @@ use crate::{
     files::{
         record,
         root::Root,
-        tree::{KEPT, LOST_AND_FOUND, Tree},
+        tree::{LOST_AND_FOUND, SET_ASIDE_DIRECTORY, Tree},
     },
 };
 
@@ -34,14 +34,14 @@ pub(crate) fn set_aside(
     let base_name = format!("{name}-{}", clock::stamp(now_ms));
     if is_created {
         let above = Tree::open(&root.at(parent))?;
-        let kept = above.private(KEPT)?;
-        let new_name = kept.unused(&base_name);
+        let kept = above.private_subdirectory(SET_ASIDE_DIRECTORY)?;
+        let new_name = kept.unused_name(&base_name);
         match above.move_entry(name.as_ref(), &kept, new_name.as_ref()) {
             Ok(()) => {
                 kept.sync()?;
                 above.sync()?;
-                kept.private(&new_name)?.change_owner(record::root_ids())?;
-                return Ok(Some(format!("{parent}/{KEPT}/{new_name}")));
+                kept.private_subdirectory(&new_name)?.change_owner(record::root_ids())?;
+                return Ok(Some(format!("{parent}/{SET_ASIDE_DIRECTORY}/{new_name}")));
             }
             // It is a mount point.
             Err(error)
@@ -53,19 +53,19 @@ pub(crate) fn set_aside(
         }
     }
     let mut inside = data.names()?;
-    inside.retain(|name| name != KEPT && name != LOST_AND_FOUND);
+    inside.retain(|name| name != SET_ASIDE_DIRECTORY && name != LOST_AND_FOUND);
     if inside.is_empty() {
         return Ok(None);
     }
-    let kept = data.private(KEPT)?;
-    let new_name = kept.unused(&base_name);
-    let aside = kept.private(&new_name)?;
+    let kept = data.private_subdirectory(SET_ASIDE_DIRECTORY)?;
+    let new_name = kept.unused_name(&base_name);
+    let aside = kept.private_subdirectory(&new_name)?;
     for name in inside {
         data.move_entry(&name, &aside, &name).map_err(|error| failed(&error))?;
     }
     [&aside, &kept, &data].into_iter().try_for_each(Tree::sync)?;
     aside.change_owner(record::root_ids())?;
-    Ok(Some(format!("{path}/{KEPT}/{new_name}")))
+    Ok(Some(format!("{path}/{SET_ASIDE_DIRECTORY}/{new_name}")))
 }
 
 /// Deletes a directory recursively. A pre-existing directory is only emptied.

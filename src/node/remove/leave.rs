@@ -40,7 +40,7 @@ pub(crate) fn leave(words: &[String], is_forgotten: bool) -> Result<String, Stri
         .map_err(|failed| format!("{failed}. {}", failed.0.hint))
 }
 
-/// Checks and locks all of them before it removes the first.
+/// Checks and locks all resources before it removes the first.
 fn leave_at(root: &Root, words: &[&str], is_forgotten: bool) -> Result<String, Failed> {
     let ledger = Ledger::load(root)?;
     let mut named = Vec::new();
@@ -48,13 +48,14 @@ fn leave_at(root: &Root, words: &[&str], is_forgotten: bool) -> Result<String, F
     let mut guards = Vec::new();
     for &[owner, id] in words.as_chunks().0 {
         match ledger.owners.get(owner) {
-            None if owner == leave::WORD => guards.push(read_guard(id)?),
+            None if owner == leave::WORD => guards.push(parse_as_of(id)?),
             Some(known) if known.id == id => named.push(owner),
             None if is_forgotten => summary.push(format!("{owner} is not on this host\n")),
             _ => return Err(not_found(&ledger, owner, id)),
         }
     }
-    // Also if an earlier command has removed its cluster alone.
+    // A backup schedule leaves with its cluster or CA, even if an earlier command has already
+    // removed that one.
     let follows = |name| {
         is_forgotten
             && source(root, name).is_some_and(|(owner, id)| {
@@ -71,7 +72,8 @@ fn leave_at(root: &Root, words: &[&str], is_forgotten: bool) -> Result<String, F
         }
         locked.push((owner, &known.id, lock::take(root, owner, OPERATOR, Duration::ZERO)?));
     }
-    // With the locks, because an apply may have ended since the ledger was read.
+    // Check this while holding the locks, because an apply may have ended since the ledger was
+    // read.
     if let Some(as_of) = guards.into_iter().min() {
         check_unchanged(&Ledger::load(root)?, &named, as_of)?;
     }
@@ -86,7 +88,7 @@ fn leave_at(root: &Root, words: &[&str], is_forgotten: bool) -> Result<String, F
     Ok(summary.concat())
 }
 
-fn read_guard(time: &str) -> Result<AsOf, Failed> {
+fn parse_as_of(time: &str) -> Result<AsOf, Failed> {
     AsOf::parse(time).ok_or_else(|| {
         Failed::invalid(leave::WORD, format!("{time} is not a time in Unix milliseconds"))
             .hint("Nothing was removed. Paste the command as it was printed.")
@@ -119,7 +121,7 @@ fn not_found(ledger: &Ledger, owner: &str, id: &str) -> Failed {
     )
 }
 
-/// The owner that a backup schedule saves, and that cluster's ID.
+/// The cluster or CA that a schedule backs up, as its owner name and its ID.
 fn source(root: &Root, owner: &str) -> Option<(String, String)> {
     let job: Job = record::read(&root.at(&job_file(&schedule_of(owner)?)), JOB_FORMAT).ok()??;
     Some((source_owner(&job.cluster, job.ca_directory.is_some()), job.cluster_id))

@@ -176,7 +176,8 @@ fn remove_items(
         }
         match parents(path).find(is_data) {
             None => remove_file(&root.at(path))?,
-            // Files in a data directory share its fate, except for keys, which are always deleted.
+            // Files in a data directory are kept or deleted with it, except for keys, which are
+            // always deleted.
             Some(data) if item.kind == ItemKind::Key => data::remove_file(root, data, path)?,
             Some(_) => {}
         }
@@ -192,11 +193,11 @@ fn remove_items(
                     None if item.is_created => data::remove_if_empty(root, path)?,
                     None => {}
                 }
-                disown(&place)?;
+                chown_to_root(&place)?;
             }
             ItemKind::Data | ItemKind::Directory => {
                 data::remove(root, path, item.is_created)?;
-                disown(&place)?;
+                chown_to_root(&place)?;
             }
             ItemKind::File | ItemKind::Unit | ItemKind::Key | ItemKind::Link => {}
         }
@@ -270,7 +271,7 @@ fn repair_links(root: &Root, ledger: &Ledger) -> Result<(), Failed> {
 }
 
 /// Makes root the owner of a directory that is kept. Its user may be deleted, and the UID reused.
-fn disown(path: &Path) -> Result<(), Failed> {
+fn chown_to_root(path: &Path) -> Result<(), Failed> {
     let root = record::root_ids();
     match lchown(path, Some(root.uid), Some(root.gid)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
@@ -290,7 +291,7 @@ fn remove_shared_directory(path: &Path) -> Result<(), Failed> {
                 io::ErrorKind::DirectoryNotEmpty | io::ErrorKind::ResourceBusy
             ) =>
         {
-            disown(path)
+            chown_to_root(path)
         }
         // An operator moved the directory to another disk and left a symbolic link, which is
         // unmanaged.

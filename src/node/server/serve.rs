@@ -131,7 +131,7 @@ mod tests {
         let connection = Connection::over(Box::new(input), Box::new(output));
         let mut closed = connection.closed();
         let service = Service::new(root.clone());
-        let take = |held: &lock::Held| held.take(&root, "cluster", "us", "", Duration::ZERO);
+        let take = |held: &lock::HeldLocks| held.take(&root, "cluster", "us", "", Duration::ZERO);
         take(&service.held_locks()).expect("a lock that is free");
         let running = service.in_flight().begin("cluster");
         let server = tokio::spawn(async move {
@@ -145,7 +145,7 @@ mod tests {
         for _ in 0..100 {
             tokio::task::yield_now().await;
         }
-        let next = lock::Held::default();
+        let next = lock::HeldLocks::default();
         assert_error(take(&next), "Locked");
         drop(running);
         server.await.expect("no panic").expect("a good end");

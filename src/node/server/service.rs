@@ -21,7 +21,7 @@ pub(super) type Answer<T> = Result<Response<T>, Status>;
 /// The state of one connection.
 pub(crate) struct Service {
     pub(super) root: Root,
-    held: Arc<lock::Held>,
+    held: Arc<lock::HeldLocks>,
     in_flight: InFlight,
 }
 
@@ -35,7 +35,7 @@ impl Service {
     }
 
     /// The locks that this connection holds. They are released when the last reference is dropped.
-    pub(crate) fn held_locks(&self) -> Arc<lock::Held> {
+    pub(crate) fn held_locks(&self) -> Arc<lock::HeldLocks> {
         Arc::clone(&self.held)
     }
 

@@ -34,8 +34,8 @@ struct Stamped<'a> {
     line: &'a Line<'a>,
 }
 
-/// Appends a line, if the helper is installed. Errors are ignored: a host that cannot write the log
-/// has worse problems, which the call itself reports.
+/// Appends a line, if the helper is installed. Errors are ignored: if the host cannot write the
+/// log, the call itself reports the more serious failure.
 pub(crate) fn add(root: &Root, line: &Line<'_>) {
     if root.at(ledger::HOME).is_dir() {
         let _ = try_add(root, line);

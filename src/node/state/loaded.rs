@@ -23,7 +23,7 @@ use crate::{
     proto::UnitFact,
 };
 
-/// A boot empties it, and a full disk does not affect it.
+/// The records are stored under `/run`, which a boot empties and a full disk does not affect.
 const DIRECTORY: &str = "/run/etcd-node-loaded";
 const FORMAT: u32 = 1;
 
@@ -153,7 +153,8 @@ pub(crate) fn preserve(root: &Root, ledger: &Ledger, unit: &UnitFact) -> Result<
     save(root, &unit.name, &unit.invocation_id, files)
 }
 
-/// Removes the record of a removed unit. One that stays is never valid again.
+/// Removes the record of a removed unit. Errors are ignored, because a leftover record never
+/// matches a later invocation.
 pub(crate) fn forget(root: &Root, unit: &str) {
     let _ = fs::remove_file(place(root, unit)).and_then(|()| fs::remove_dir(root.at(DIRECTORY)));
 }

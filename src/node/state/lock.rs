@@ -45,9 +45,9 @@ impl Drop for Lock {
 
 /// The locks that one connection holds, by name, each with the token that acquired it.
 #[derive(Debug, Default)]
-pub(crate) struct Held(Mutex<HashMap<String, (String, Lock)>>);
+pub(crate) struct HeldLocks(Mutex<HashMap<String, (String, Lock)>>);
 
-impl Held {
+impl HeldLocks {
     /// Acquires a lock. Returns `true` immediately if the same token already holds it.
     pub(crate) fn take(
         &self,
@@ -233,7 +233,7 @@ mod tests {
     fn a_held_lock_names_its_holder_until_it_is_released() {
         let directory = tempfile::tempdir().expect("a directory");
         let root = Root::below(directory.path());
-        let held = Held::default();
+        let held = HeldLocks::default();
         let lock = |holder: &str, token: &str| {
             let wait = Duration::from_millis(30);
             held.take(&root, "etcd_cluster/k8s", holder, token, wait)

@@ -13,8 +13,8 @@ use crate::{
     files::{atomic, record::root_ids, root::Root},
 };
 
-/// Each directory, how the names of the helper's entries in it start, and their widest mode. Other
-/// tools may add metrics of their own.
+/// Each directory, the name prefixes of the helper's entries in it, and their most permissive mode.
+/// Other tools may add metrics of their own.
 const ENTRIES: [(&str, &[&str], u32); 11] = [
     ("/opt/etcd-node", &["cache"], 0o755),
     ("/opt/etcd-node/cache", &[""], 0o755),
@@ -52,13 +52,13 @@ pub(crate) fn exposed(root: &Root) -> Vec<(String, u32)> {
 }
 
 fn is_exposed(found: &Metadata, mode: u32) -> bool {
-    let is = found.mode();
+    let actual = found.mode();
     let own = root_ids();
     // The sandbox of a timer lets root read everything, but not write or execute it.
     let needed = if found.is_dir() { 0o300 } else { mode & 0o100 };
     let others = if found.gid() == own.gid { 0o007 } else { 0o077 };
     let is_ours = found.is_file() || (found.is_dir() && mode & 0o100 != 0);
-    is_ours && (found.uid() != own.uid || is & others & !mode != 0 || needed & !is != 0)
+    is_ours && (found.uid() != own.uid || actual & others & !mode != 0 || needed & !actual != 0)
 }
 
 pub(crate) fn protect(root: &Root) -> Result<(), Failed> {

@@ -98,7 +98,7 @@ fn spawn(
         .map_err(|error| {
             let is_denied = error.kind() == io::ErrorKind::PermissionDenied;
             let is_ours = program.starts_with("/opt/");
-            let hint = if is_denied && is_ours { allowlist() } else { "" };
+            let hint = if is_denied && is_ours { fapolicyd_hint() } else { "" };
             failed(format!("starting {program} failed: {error}{hint}"))
         })?;
     if output.status.success() {
@@ -109,7 +109,7 @@ fn spawn(
 }
 
 /// A clause that names fapolicyd if it may have denied one of our binaries; otherwise empty.
-pub(crate) fn allowlist() -> &'static str {
+pub(crate) fn fapolicyd_hint() -> &'static str {
     if run("systemctl", &["is-active", "--quiet", "fapolicyd.service"]).is_ok() {
         "; fapolicyd is active, and must allow /opt/etcd-node/, /opt/etcd/, /opt/step/ and \
          /opt/step-ca/"

@@ -89,7 +89,7 @@ fn copy(
 ) -> Result<Outcome, Failed> {
     root.checked_path(&file.from)?;
     let (directory, name) = file.from.rsplit_once('/').unwrap_or_default();
-    let content = Tree::reach(root, directory)?.read(name.as_ref())?;
+    let content = Tree::open_without_links(root, directory)?.read(name.as_ref())?;
     check_not_owned_by_others(root, request, &file.from)?;
     let public;
     let (kind, content) = if is_secret(&file.to) {
@@ -137,7 +137,7 @@ fn check_not_owned_by_others(
     Ok(())
 }
 
-/// Checks for problems that would otherwise appear only after the member is stopped, or would move
+/// Checks for errors that would otherwise appear only after the member is stopped, or would move
 /// another etcd's data.
 fn check_stop(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
     let TakeOverRequest { unit, from, .. } = request;
@@ -166,7 +166,7 @@ fn check_data(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
     let is_moved = Tree::find(&root.at(to))?.is_some_and(|tree| tree.has(MEMBER.as_ref()));
     let refuse =
         |message: String, hint: &str| Err(Failed::new(Kind::Conflict, from, message).hint(hint));
-    let data = match Tree::reach(root, from) {
+    let data = match Tree::open_without_links(root, from) {
         Ok(data) if data.has(MEMBER.as_ref()) => data,
         // It has already been moved.
         _ if is_moved => return Ok(()),
@@ -278,8 +278,8 @@ fn move_data(root: &Root, request: &TakeOverRequest, operator: &str) -> Result<(
     }
     let (parent, name) = to.rsplit_once('/').unwrap_or_default();
     ensure::create_parents(&root.at(to))?;
-    let target = Tree::open(&root.at(parent))?.private(name)?;
-    let Ok(data) = Tree::reach(root, from) else {
+    let target = Tree::open(&root.at(parent))?.private_subdirectory(name)?;
+    let Ok(data) = Tree::open_without_links(root, from) else {
         return Ok(());
     };
     if data.has(MEMBER.as_ref()) {

@@ -59,13 +59,15 @@ impl Origin {
         places: Places<'_>,
     ) -> Result<Written, Failed> {
         match self {
-            Self::Member(source) => Box::pin(of_member(root, job, secrets, places, source)).await,
+            Self::Member(source) => {
+                Box::pin(back_up_member(root, job, secrets, places, source)).await
+            }
             Self::Talos(source) => Box::pin(talos::take(job, secrets, places, source)).await,
         }
     }
 }
 
-async fn of_member(
+async fn back_up_member(
     root: &Root,
     job: &Job,
     secrets: &Secrets,
@@ -78,18 +80,18 @@ async fn of_member(
     } else {
         None
     };
-    let about = source.about(root, job.cluster.as_str(), &job.configuration_file);
+    let metadata = source.metadata(root, job.cluster.as_str(), &job.configuration_file);
     let draft = Manifest {
         client_name: job.client_name.clone(),
-        etcd_version: about.version,
-        revision_at_least: about.revision,
+        etcd_version: metadata.version,
+        revision_at_least: metadata.revision,
         has_quorum: Some(source.fact.linearizable),
         keys,
-        size: about.size,
+        size: metadata.size,
         compression: job.compression,
-        limits: about.limits.into_iter().collect(),
-        revoked: Some(about.revoked.into_iter().collect()),
-        ..Manifest::draft(job.cluster.as_str(), &job.cluster_id, &about.node, clock::now_ms())
+        limits: metadata.limits.into_iter().collect(),
+        revoked: Some(metadata.revoked.into_iter().collect()),
+        ..Manifest::draft(job.cluster.as_str(), &job.cluster_id, &metadata.node, clock::now_ms())
     };
     let tracker = Tracker::new(job.cluster.as_str(), draft.size);
     let track = |chunk: Vec<u8>| {

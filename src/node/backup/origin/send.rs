@@ -20,11 +20,11 @@ pub(crate) type Stream = ReceiverStream<Result<ReadSnapshotResponse, Status>>;
 /// healthy.
 pub(crate) async fn send(root: Root, request: &ReadSnapshotRequest) -> Result<Stream, Failed> {
     let source = source::find(&root, request).await?;
-    let about = source.about(&root, &request.cluster, &request.configuration_file);
+    let metadata = source.metadata(&root, &request.cluster, &request.configuration_file);
     let (sender, stream) = mpsc::channel(BUFFERED_CHUNKS);
     tokio::spawn(async move {
         let message = |part| Ok(ReadSnapshotResponse { part: Some(part) });
-        if sender.send(message(Part::Source(about))).await.is_err() {
+        if sender.send(message(Part::Source(metadata))).await.is_err() {
             return;
         }
         let chunk = |piece: Vec<u8>| message(Part::Chunk(piece.into()));

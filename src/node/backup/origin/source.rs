@@ -36,14 +36,15 @@ pub(crate) struct Source {
     /// The connection settings for the snapshot stream.
     pub(in crate::backup) query: EtcdQuery,
     pub(in crate::backup) fact: EtcdFact,
-    /// Its position once all members had responded, if writes were in progress.
-    later: Option<Position>,
+    /// The member's position after all members had responded. It is read only if writes were in
+    /// progress.
+    later_position: Option<Position>,
     /// The nodes that were passed over because their data differs.
     pub(in crate::backup) diverged: Vec<String>,
 }
 
 impl Source {
-    /// What a backup from this member has to report.
+    /// The warnings for a backup that is taken from this member.
     pub(in crate::backup) fn warnings(&self) -> Vec<Warning> {
         let diverged = self.diverged.iter().map(|node| {
             (
@@ -56,7 +57,7 @@ impl Source {
     }
 
     /// The snapshot's metadata. The limits are read from the local member's configuration file.
-    pub(in crate::backup) fn about(
+    pub(in crate::backup) fn metadata(
         &self,
         root: &Root,
         cluster: &str,
@@ -127,19 +128,20 @@ async fn probe_members(root: &Root, request: &ReadSnapshotRequest) -> Vec<Source
             node: node.clone(),
             fact: observe::member(root, &with_limit(0)).await,
             query: with_limit(STREAM_TIMEOUT_MS),
-            later: None,
+            later_position: None,
             diverged: Vec::new(),
         }
     });
     let mut sources = join_all(probes).await;
-    // Newer writes hide what a member lacks from those that were queried before it.
+    // Members that were queried at different log positions cannot show that one of them lacks a
+    // write, so query them again.
     let positions = sources.iter().filter_map(|source| position(&source.fact));
     let indexes = positions.flat_map(|at| [at.first_index, at.last_index]);
     if indexes.collect::<BTreeSet<_>>().len() > 1 {
         let again = sources.iter_mut().filter(|source| source.fact.position.is_some());
         let again = again.map(|source| async {
             let query = EtcdQuery { timeout_ms: 0, lazy_alarms: true, ..source.query.clone() };
-            source.later = position(&observe::member(root, &query).await);
+            source.later_position = position(&observe::member(root, &query).await);
         });
         join_all(again.collect::<Vec<_>>()).await;
     }
@@ -147,7 +149,7 @@ async fn probe_members(root: &Root, request: &ReadSnapshotRequest) -> Vec<Source
 }
 
 /// Chooses a member only if all members are healthy. Otherwise returns the reason.
-pub(in crate::backup) async fn all(
+pub(in crate::backup) async fn find_if_all_healthy(
     root: &Root,
     request: &ReadSnapshotRequest,
 ) -> Result<Source, String> {
@@ -201,11 +203,12 @@ fn choose(mut sources: Vec<Source>, local_node: &str) -> Result<Source, String> 
     let (healthy, others): (Vec<_>, Vec<_>) =
         sources.into_iter().partition(|source| fault(&source.fact).is_none());
     let positions: Vec<Position> = healthy.iter().filter_map(|one| position(&one.fact)).collect();
-    let later: Vec<Position> = healthy.iter().filter_map(|one| one.later).collect();
+    let later_positions: Vec<Position> =
+        healthy.iter().filter_map(|one| one.later_position).collect();
     let verdict = |fact: &EtcdFact| {
         let voters = fact.members.iter().filter(|member| !member.is_learner).count();
         position(fact).map_or(Verdict::Consistent, |own| {
-            own.verdict(&positions, voters).max(own.verdict(&later, voters))
+            own.verdict(&positions, voters).max(own.verdict(&later_positions, voters))
         })
     };
     let diverged = healthy.iter().filter(|one| verdict(&one.fact) != Verdict::Consistent);
@@ -249,7 +252,7 @@ fn fault(fact: &EtcdFact) -> Option<String> {
         MemberHealth::Unreachable => Some(fact.error.clone()),
         MemberHealth::Learner => Some("it is a learner".to_owned()),
         _ if fact.alarms.iter().any(is_corrupt) => Some("its data is corrupt".to_owned()),
-        // Even without a leader: the read has shown that its data is current.
+        // A linearizable read shows that the data is current, even if the member reports no leader.
         _ if fact.linearizable => None,
         _ => Some(format!("it has no quorum ({})", fact.linearizable_error)),
     }
@@ -273,7 +276,7 @@ mod tests {
             node: node.to_owned(),
             query: EtcdQuery::default(),
             fact,
-            later: None,
+            later_position: None,
             diverged: Vec::new(),
         }
     }

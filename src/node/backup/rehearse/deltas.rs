@@ -21,8 +21,9 @@ use crate::{
 
 type Sender = mpsc::Sender<io::Result<Vec<u8>>>;
 
-/// The recovery to the newest point, from the last snapshot after which something has changed.
-/// Fails if no snapshot leads to that point. `folder` is that of the snapshots.
+/// Chooses the recovery to test. It leads to the newest point, from the last snapshot after which a
+/// key has changed. Fails if no snapshot leads to that point. `folder` is the folder of the
+/// snapshots.
 pub(super) async fn choose(
     root: &Root,
     bucket: &Bucket,
@@ -51,8 +52,8 @@ pub(super) async fn choose(
 }
 
 impl RestoreTest<'_> {
-    /// Applies the deltas to the fetched snapshot, and compares a member on the result with the
-    /// cluster.
+    /// Applies the deltas to the fetched snapshot, and compares a temporary member that serves the
+    /// result with the cluster.
     pub(super) async fn replay(
         &self,
         bucket: &Bucket,
@@ -95,7 +96,7 @@ impl RestoreTest<'_> {
             let manifest = match bucket.read(&path, MAX_MANIFEST_BYTES).await {
                 Ok(text) => serde_json::from_slice(&text)
                     .map_err(|error| damaged(&path, &error.to_string()))?,
-                // It is encrypted to recipients.
+                // A delta that is encrypted to age recipients has no manifest.
                 Err(error) if error.kind == store::ErrorKind::Missing => {
                     Manifest::draft("", "", "", 0)
                 }

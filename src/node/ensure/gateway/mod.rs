@@ -9,7 +9,7 @@ use crate::{
     proto::{File, GatewayTrust, Item, item::Item as Desired},
 };
 
-/// The items that an item stands for: two files for [`GatewayTrust`], and otherwise itself.
+/// Expands a [`GatewayTrust`] item into two files. Any other item is returned unchanged.
 pub(super) fn expand(root: &Root, item: &Item) -> Result<Vec<Item>, Failed> {
     let Some(Desired::GatewayTrust(trust)) = &item.item else {
         return Ok(vec![item.clone()]);

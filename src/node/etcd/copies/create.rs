@@ -6,28 +6,30 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::{DATABASE, set_aside};
+use super::{DATABASE, list_set_aside};
 use crate::{
     clock, disk_space,
-    etcd::membership::stopped_data,
+    etcd::membership::check_stopped_data,
     failure::Failed,
     files::{
         atomic, bounded,
         root::Root,
-        tree::{KEPT, Tree},
+        tree::{SET_ASIDE_DIRECTORY, Tree},
     },
     proto::{CopyDataRequest, CopyDataResponse, Outcome, failure::Kind},
 };
 
-/// What must stay free beside the size of the database, which a defragmentation needs.
+/// The space that must stay free after the copy, in addition to the size of the database, which a
+/// defragmentation needs.
 const RESERVE_BYTES: u64 = 1 << 30;
 
 pub(crate) fn create(root: &Root, request: &CopyDataRequest) -> Result<CopyDataResponse, Failed> {
-    let is_created = stopped_data(root, &request.owner, &request.path, &request.unit)?;
+    let is_created = check_stopped_data(root, &request.owner, &request.path, &request.unit)?;
     copy_once(root, request, is_created, disk_space::free_bytes)
 }
 
-/// The copy goes where the directory would be moved aside to, and gets its name once it is whole.
+/// Copies the data into `deleted`, where the directory would be moved aside to. The copy gets its
+/// final name only when it is complete.
 fn copy_once(
     root: &Root,
     request: &CopyDataRequest,
@@ -39,12 +41,13 @@ fn copy_once(
         return Err(Failed::invalid(path, "the label of the copy is invalid"));
     }
     let suffix = format!("-{label}");
-    if let Some(path) = set_aside(root, path).into_iter().find(|path| path.ends_with(&suffix)) {
+    if let Some(path) = list_set_aside(root, path).into_iter().find(|path| path.ends_with(&suffix))
+    {
         return Ok(CopyDataResponse { outcome: Outcome::NotNeeded.into(), path });
     }
     let (parent, name) = path.rsplit_once('/').unwrap_or_default();
     let above = if is_created { parent } else { path };
-    let kept = Tree::open(&root.at(above))?.private(KEPT)?;
+    let kept = Tree::open(&root.at(above))?.private_subdirectory(SET_ASIDE_DIRECTORY)?;
     let part_name = format!("{name}.part");
     if kept.has(part_name.as_ref()) {
         kept.remove(part_name.as_ref())?;
@@ -74,8 +77,9 @@ fn copy_once(
         return Err(Failed::new(Kind::DiskFull, above, message));
     }
 
-    let part = root.at(&format!("{above}/{KEPT}/{part_name}"));
-    let whole = format!("{above}/{KEPT}/{name}-{}{suffix}", clock::stamp(request.now_ms));
+    let part = root.at(&format!("{above}/{SET_ASIDE_DIRECTORY}/{part_name}"));
+    let whole =
+        format!("{above}/{SET_ASIDE_DIRECTORY}/{name}-{}{suffix}", clock::stamp(request.now_ms));
     let written = write(&sources, &part).and_then(|()| atomic::rename(&part, &root.at(&whole)));
     if let Err(error) = written {
         kept.remove(part_name.as_ref())?;
@@ -157,7 +161,7 @@ mod tests {
         let needed = RESERVE_BYTES + "before".len() as u64 * 2 + "log".len() as u64;
         let refused = copy(&host, 0, needed - 1).expect_err("too little space");
         assert_eq!(refused.0.kind(), Kind::DiskFull);
-        assert_eq!(set_aside(host.root(), DATA), [""; 0]);
+        assert_eq!(list_set_aside(host.root(), DATA), [""; 0]);
         copy(&host, 0, needed).expect("copied");
     }
 

@@ -22,7 +22,7 @@ use crate::{
     files::{
         bounded,
         root::Root,
-        tree::{KEPT, Tree},
+        tree::{SET_ASIDE_DIRECTORY, Tree},
     },
     proto::{
         DatabaseFact, ReadCopiesRequest, ReadCopiesResponse, ReadSnapshotResponse,
@@ -49,7 +49,8 @@ fn databases(root: &Root, data_path: &str) -> Result<Vec<DatabaseFact>, Failed> 
     let has_data =
         Tree::find(&root.checked_path(data_path)?)?.is_some_and(|tree| tree.holds_data());
     let own = has_data.then(|| data_path.to_owned());
-    let paths = own.into_iter().chain(set_aside(root, data_path).into_iter().take(MAX_SET_ASIDE));
+    let paths =
+        own.into_iter().chain(list_set_aside(root, data_path).into_iter().take(MAX_SET_ASIDE));
     let fact = |path: String| match summary(&root.at(&path)) {
         Ok(Summary { revision, raft_index, size_bytes, voters }) => {
             DatabaseFact { path, error: String::new(), revision, raft_index, size_bytes, voters }
@@ -74,7 +75,7 @@ fn summary(directory: &Path) -> io::Result<Summary> {
 
 /// The earlier contents of a data directory, newest first. Each is named after the directory and a
 /// time, and is in `deleted` beside it or inside it.
-fn set_aside(root: &Root, data_path: &str) -> Vec<String> {
+fn list_set_aside(root: &Root, data_path: &str) -> Vec<String> {
     let (parent, name) = data_path.rsplit_once('/').unwrap_or_default();
     // The name of another cluster's member can start with this one's.
     let is_own = |entry: &str| {
@@ -83,7 +84,9 @@ fn set_aside(root: &Root, data_path: &str) -> Vec<String> {
         date.is_some_and(|date| date.len() == 8 && date.bytes().all(|byte| byte.is_ascii_digit()))
     };
     let mut found = Vec::new();
-    for kept in [format!("{parent}/{KEPT}"), format!("{data_path}/{KEPT}")] {
+    for kept in
+        [format!("{parent}/{SET_ASIDE_DIRECTORY}"), format!("{data_path}/{SET_ASIDE_DIRECTORY}")]
+    {
         let names = Tree::open(&root.at(&kept)).and_then(|kept| kept.names()).unwrap_or_default();
         let names = names.into_iter().filter_map(|name| name.into_string().ok());
         found.extend(names.filter(|name| is_own(name)).map(|name| (name, kept.clone())));

@@ -18,7 +18,7 @@ use crate::{
     client, clock,
     etcd::{
         membership::connect,
-        spare::{self, Needed},
+        spare::{self, StopRefusal},
     },
     failure::{Failed, blocking},
     files::root::Root,
@@ -56,7 +56,7 @@ impl From<Failed> for Outcome {
     }
 }
 
-/// A member that runs, and must be stopped.
+/// A running member that the drain must stop.
 struct Running {
     member: Member,
     query: EtcdQuery,
@@ -110,7 +110,7 @@ pub(super) async fn run(root: &Root) -> Result<(Outcome, Vec<Lock>), Outcome> {
 struct Locked {
     locks: Vec<Lock>,
     up: Vec<Member>,
-    /// The cluster already does without them.
+    /// The members that are already stopped.
     down: Vec<Member>,
 }
 
@@ -166,15 +166,15 @@ fn check_own_view(member: &Member, fact: &EtcdFact) -> Result<(), Outcome> {
     }
 }
 
-fn refusal(Member { cluster, name, .. }: &Member, why: &Needed) -> Outcome {
+fn refusal(Member { cluster, name, .. }: &Member, why: &StopRefusal) -> Outcome {
     let reason = format!("cluster {cluster} cannot spare its member, because {why}");
     match why {
-        Needed::NoQuorum => Outcome::Impossible(format!("{reason}. Add a third node")),
-        Needed::LocalUnhealthy => Outcome::NotNow(format!(
+        StopRefusal::NoQuorum => Outcome::Impossible(format!("{reason}. Add a third node")),
+        StopRefusal::LocalUnhealthy => Outcome::NotNow(format!(
             "member {name} runs, but is not healthy. If it is broken, run `systemctl stop {name}`, \
              and drain again"
         )),
-        Needed::Unhealthy(..) | Needed::Unanswered(_) => Outcome::NotNow(format!(
+        StopRefusal::Unhealthy(..) | StopRefusal::Unanswered(_) => Outcome::NotNow(format!(
             "{reason}. Its host may be drained or down, or may block the client port"
         )),
     }

@@ -21,7 +21,8 @@ pub(super) struct Member {
     pub(super) query: Option<EtcdQuery>,
 }
 
-/// In the order of the clusters' names, which is the order in which all hosts take their leases.
+/// Lists the members in the order of their clusters' names, which is the order in which all hosts
+/// take their leases.
 pub(super) fn all(root: &Root) -> Result<Vec<Member>, Failed> {
     let ledger = local::ledger(root)?;
     let clusters = ledger.owners.iter().filter_map(|(name, owner)| {

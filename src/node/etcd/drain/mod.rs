@@ -57,7 +57,7 @@ pub(crate) async fn drain(wait: Option<Duration>) -> Result<String, String> {
         let outcome = blocking("drain", move || start_attempt(&at))
             .await
             .map_err(|failed| failed.with_hint())?;
-        let may_pass = !matches!(outcome, Outcome::Impossible(_));
+        let is_transient = !matches!(outcome, Outcome::Impossible(_));
         let (reason, limit) = match outcome {
             Outcome::Drained(report) => return Ok(log(&root, "drain", report)),
             Outcome::Impossible(reason) => (reason, Duration::ZERO),
@@ -67,8 +67,11 @@ pub(crate) async fn drain(wait: Option<Duration>) -> Result<String, String> {
         };
         if started.elapsed() >= limit {
             log(&root, "drain", format!("refused: {reason}"));
-            let hint =
-                if wait.is_none() && may_pass { ". To keep trying, add --wait 30m" } else { "" };
+            let hint = if wait.is_none() && is_transient {
+                ". To keep trying, add --wait 30m"
+            } else {
+                ""
+            };
             return Err(format!("this host was not drained, so do not reboot it: {reason}{hint}"));
         }
         if reason != reported {
@@ -201,7 +204,7 @@ fn end_drain(root: &Root) -> Result<Vec<Member>, Failed> {
 /// Also waits for the attempt of a command that was interrupted.
 fn exclude_other_commands(root: &Root) -> Result<lock::Lock, Failed> {
     let lock = lock::take(root, "drain", "another etcd-node drain or resume", ATTEMPT_TIMEOUT)?;
-    // The unit's own timeout ends this.
+    // The unit's start timeout limits this wait.
     while unit::state(&unit::one(UNIT)?) == ActiveState::Activating {
         lock::pause();
     }

@@ -21,11 +21,11 @@ use spool::Spool;
 
 /// How long a source may take to respond. A firewall that drops packets delays the fallback by this
 /// much.
-const RESPONSE_LIMIT: Duration = Duration::from_secs(5);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a source may pause in the middle of an archive.
-const SILENCE_LIMIT: Duration = Duration::from_secs(30);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a whole transfer may take.
-const TRANSFER_LIMIT: Duration = Duration::from_mins(5);
+const TRANSFER_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// Installs an archive by the route that the header names. `uploaded` is what follows the header.
 pub(crate) async fn install(
@@ -35,7 +35,7 @@ pub(crate) async fn install(
     operator: String,
 ) -> Result<InstallResponse, Failed> {
     if !header.download_url.is_empty() || header.peer.is_some() {
-        return match within(TRANSFER_LIMIT, fetch(&root, &header)).await {
+        return match within(TRANSFER_TIMEOUT, fetch(&root, &header)).await {
             Ok(spool) => unpack(root, header, spool.chunks(), operator).await,
             Err(error) => Ok(InstallResponse {
                 outcome: Outcome::NotNeeded.into(),
@@ -116,9 +116,9 @@ async fn fetch(root: &Root, header: &InstallHeader) -> io::Result<Spool> {
 async fn download(url: &str, writer: &mut spool::Writer) -> io::Result<()> {
     // The URL may contain credentials.
     let failed = |error: reqwest::Error| io::Error::other(error.without_url());
-    let client = store::web::client(SILENCE_LIMIT, None).map_err(io::Error::other)?;
+    let client = store::web::client(IDLE_TIMEOUT, None).map_err(io::Error::other)?;
     let request = async { client.get(url).send().await.map_err(failed) };
-    let response = within(RESPONSE_LIMIT, request).await?;
+    let response = within(RESPONSE_TIMEOUT, request).await?;
     let mut response = response.error_for_status().map_err(failed)?;
     while let Some(chunk) = response.chunk().await.map_err(failed)? {
         writer.write(&chunk).await?;

@@ -18,7 +18,7 @@ use tokio::{
 };
 
 use super::{
-    RESPONSE_LIMIT, SILENCE_LIMIT,
+    IDLE_TIMEOUT, RESPONSE_TIMEOUT,
     spool::{Spool, Writer},
     within,
 };
@@ -27,7 +27,7 @@ use crate::proto::SharedArchive;
 /// How long an offer lasts if the helper does not exit first.
 const LIFETIME: Duration = Duration::from_mins(15);
 /// Further clients wait in the listen queue.
-const CLIENTS: usize = 16;
+const MAX_CLIENTS: usize = 16;
 
 /// Serves the archive on an ephemeral port of `address`, in the background.
 pub(super) async fn offer(address: &str, spool: Spool) -> io::Result<SharedArchive> {
@@ -44,7 +44,7 @@ pub(super) async fn offer(address: &str, spool: Spool) -> io::Result<SharedArchi
 async fn serve(listener: TcpListener, token: String, spool: Spool) {
     let mut clients = JoinSet::new();
     while let Ok((stream, _)) = listener.accept().await {
-        if clients.len() == CLIENTS {
+        if clients.len() == MAX_CLIENTS {
             clients.join_next().await;
         }
         clients.spawn(respond(stream, token.clone(), spool.clone()));
@@ -53,12 +53,12 @@ async fn serve(listener: TcpListener, token: String, spool: Spool) {
 
 async fn respond(mut stream: TcpStream, token: String, spool: Spool) -> io::Result<()> {
     let mut presented = vec![0; token.len()];
-    within(RESPONSE_LIMIT, stream.read_exact(&mut presented)).await?;
+    within(RESPONSE_TIMEOUT, stream.read_exact(&mut presented)).await?;
     constant_time::verify_slices_are_equal(&presented, token.as_bytes())
         .map_err(|_| io::ErrorKind::PermissionDenied)?;
     let mut chunks = spool.chunks();
     while let Some(chunk) = chunks.recv().await {
-        within(SILENCE_LIMIT, stream.write_all(&chunk?)).await?;
+        within(IDLE_TIMEOUT, stream.write_all(&chunk?)).await?;
     }
     stream.shutdown().await
 }
@@ -66,13 +66,13 @@ async fn respond(mut stream: TcpStream, token: String, spool: Spool) -> io::Resu
 /// Copies what another host offers.
 pub(super) async fn fetch(offer: &SharedArchive, writer: &mut Writer) -> io::Result<()> {
     let address: SocketAddr = offer.address.parse().map_err(io::Error::other)?;
-    let mut stream = within(RESPONSE_LIMIT, TcpStream::connect(address))
+    let mut stream = within(RESPONSE_TIMEOUT, TcpStream::connect(address))
         .await
         .map_err(|error| io::Error::other(format!("connecting to {address} failed: {error}")))?;
     stream.write_all(offer.token.as_bytes()).await?;
     let mut buffer = vec![0; 256 << 10];
     loop {
-        match within(SILENCE_LIMIT, stream.read(&mut buffer)).await? {
+        match within(IDLE_TIMEOUT, stream.read(&mut buffer)).await? {
             0 => return Ok(()),
             count => writer.write(&buffer[..count]).await?,
         }

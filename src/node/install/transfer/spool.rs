@@ -7,7 +7,7 @@ use tokio::io::AsyncWriteExt;
 use super::super::{Chunks, channel};
 use crate::files::{digest::Hasher, root::Root};
 
-/// On the file system of the binaries; `/tmp` is often memory.
+/// The archive is stored on the file system of the binaries, because `/tmp` is often in memory.
 pub(super) const DIRECTORY: &str = "/opt/etcd-node";
 /// Several times the largest release.
 const LIMIT_MIB: usize = 256;

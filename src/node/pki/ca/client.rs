@@ -21,8 +21,9 @@ const CONNECT_TIMEOUT: Duration = SLOW_TIMEOUT;
 /// The default timeout of a whole request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// The name as the certificate has it. Consumers do not know the `certificate_domain` of their CA.
-fn below_domain(name: &ServerName<'static>, certificate: &[u8]) -> Option<ServerName<'static>> {
+/// Finds `name` in the certificate, where it may have a domain appended. Consumers do not know the
+/// `certificate_domain` of their CA.
+fn name_with_domain(name: &ServerName<'static>, certificate: &[u8]) -> Option<ServerName<'static>> {
     let (_, parsed) = x509_parser::parse_x509_certificate(certificate).ok()?;
     let (names, ..) = x509::names_of(&parsed.subject_alternative_name().ok()??.value.general_names);
     names.into_iter().find(|own| formats::pki::domain::strip(own) == name.to_str())?.try_into().ok()
@@ -51,7 +52,7 @@ pub(crate) fn client(
     let name = name.map(|name| ServerName::try_from(name.to_owned()));
     let name = name.transpose().map_err(|error| failed("the name of the CA", &error))?;
     let builder = trust::checking(move |server| {
-        let below = name.as_ref().and_then(|name| below_domain(name, server.leaf));
+        let below = name.as_ref().and_then(|name| name_with_domain(name, server.leaf));
         server.verify(&roots, below.as_ref().or(name.as_ref()))
     });
     let config = match identity {

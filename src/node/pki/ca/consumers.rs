@@ -78,11 +78,11 @@ fn lock(root: &Root, directory: &str, holder: &str) -> Result<Lock, Failed> {
 /// Registers a consumer for signing, and fills in what its entry lacks. The request's configuration
 /// may belong to a change that is reverted later, so it does not replace the recorded one.
 pub(super) fn add(root: &Root, directory: &str, consumer: &Consumer) -> Result<Outcome, Failed> {
-    enter(root, directory, consumer, false)
+    add_or_update(root, directory, consumer, false)
 }
 
 /// Fails if the name is registered with a different ID.
-fn enter(
+fn add_or_update(
     root: &Root,
     directory: &str,
     consumer: &Consumer,
@@ -132,7 +132,7 @@ fn enter(
 pub(crate) fn reregister(root: &Root, request: &EnterConsumerRequest) -> Result<Outcome, Failed> {
     let directory = &request.ca_directory;
     Configuration::load(&root.checked_path(directory)?)?;
-    enter(root, directory, &request.consumer.clone().unwrap_or_default(), true)
+    add_or_update(root, directory, &request.consumer.clone().unwrap_or_default(), true)
 }
 
 /// Removes a consumer, if its ID matches.
@@ -197,7 +197,7 @@ mod tests {
         let recording =
             |record: &str| Consumer { record: record.to_owned(), ..consumer("k8s", "1") };
         let outcomes = ["old hosts", "new hosts", "new hosts", ""]
-            .map(|record| enter(&root, ca, &recording(record), true).expect("no failure"));
+            .map(|record| add_or_update(&root, ca, &recording(record), true).expect("no failure"));
         add(&root, ca, &recording("hosts of a change in progress")).expect("no failure");
         let (updated, not_needed) = (Outcome::Updated, Outcome::NotNeeded);
         assert_eq!(outcomes, [updated, updated, not_needed, not_needed]);

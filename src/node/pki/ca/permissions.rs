@@ -85,15 +85,15 @@ pub(super) fn protect(place: &Path, service: Option<u32>) -> Result<(), Failed> 
 /// The host paths in the CA that root does not own or cannot read, or whose permissions are too
 /// open.
 pub(crate) fn exposed(root: &Root, directory: &str) -> Vec<String> {
-    found(root, directory, is_exposed)
+    paths_where(root, directory, is_exposed)
 }
 
 /// The host paths in the CA that step-ca cannot read.
 pub(crate) fn unreadable(root: &Root, directory: &str) -> Vec<String> {
-    found(root, directory, is_unreadable)
+    paths_where(root, directory, is_unreadable)
 }
 
-fn found(
+fn paths_where(
     root: &Root,
     directory: &str,
     is_wrong: fn(&Metadata, u32, Option<u32>) -> bool,
@@ -112,13 +112,13 @@ fn found(
 }
 
 fn is_exposed(found: &Metadata, mode: u32, service: Option<u32>) -> bool {
-    let is = found.mode();
+    let actual = found.mode();
     let own = record::root_ids();
-    let is_open_to_group = is_for_service(mode) && is & 0o070 != 0;
+    let is_open_to_group = is_for_service(mode) && actual & 0o070 != 0;
     let is_known_group = found.gid() == own.gid || Some(found.gid()) == service;
     found.uid() != own.uid
-        || is & 0o077 & !mode != 0
-        || mode & 0o500 & !is != 0
+        || actual & 0o077 & !mode != 0
+        || mode & 0o500 & !actual != 0
         || (is_open_to_group && !is_known_group)
 }
 

@@ -39,7 +39,8 @@ const TOKEN_LIFETIME_S: i64 = 10;
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Fails for a damaged key, which must not be copied to a standby. A missing one is replaced.
+/// Fails for a damaged key, which must not be copied to a standby. A missing key passes, because it
+/// is regenerated.
 pub(crate) fn test_provisioner_key(place: &Path) -> Result<(), String> {
     if place.join(PROVISIONER_KEY).exists() && provisioner_key(place).is_err() {
         return Err(format!(

@@ -48,7 +48,7 @@ pub(crate) fn test_signing(place: &Path) -> Result<(), String> {
     test_pair(place, &INTERMEDIATE_PAIR)
 }
 
-/// The same for the root. `None` if its key or its password is kept offline.
+/// Like [`test_signing`], for the root key. `None` if its key or its password is kept offline.
 pub(crate) fn test_root_key(place: &Path) -> Option<Result<(), String>> {
     let is_online =
         [ROOT_PAIR.key, ROOT_PAIR.password].iter().all(|name| place.join(name).exists());

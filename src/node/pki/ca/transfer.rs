@@ -115,7 +115,7 @@ pub(crate) fn place(
     initialise::track(root, &place, owner, false, operator)?;
     let service = permissions::group(root, directory);
     permissions::create_directories(&place, service)?;
-    let kept = kept(root, directory);
+    let kept = replaced_files_directory(root, directory);
     let mut outcome = Outcome::NotNeeded;
     // ca.json is rendered on this host, and the ledger has its hash.
     for (name, mode) in FILES.into_iter().filter(|(name, _)| *name != super::CONFIGURATION) {
@@ -140,7 +140,7 @@ pub(crate) fn place(
 }
 
 /// The directory for replaced files, beside those of deleted CAs.
-fn kept(root: &Root, directory: &str) -> PathBuf {
+fn replaced_files_directory(root: &Root, directory: &str) -> PathBuf {
     let (parent, name) = directory.rsplit_once('/').unwrap_or_default();
     let time = clock::stamp(clock::now_ms());
     root.at(&format!("{parent}/deleted/{name}-{time}"))
@@ -224,10 +224,10 @@ fn check(directory: &str, files: &Files, fingerprint: &str) -> Result<(), Failed
 fn check_same_ca(place: &Path, directory: &str, files: &Files) -> Result<(), Failed> {
     let present = bounded::read(&place.join(ROOT)).ok();
     let first = |text: &[u8]| pem::first(pem::CERTIFICATE, text);
-    let differs_from = present.is_some_and(|present| {
+    let is_different_ca = present.is_some_and(|present| {
         files.get(ROOT).is_none_or(|new| first(new.expose()) != first(&present.bytes))
     });
-    if !differs_from {
+    if !is_different_ca {
         return Ok(());
     }
     let message = format!("{directory} contains the keys of a different CA");

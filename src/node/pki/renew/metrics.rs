@@ -11,7 +11,7 @@ use formats::{
 };
 use futures::future::join_all;
 
-use super::{check_health, dry_run, due_ms, issuer, known_name};
+use super::{check_health, dry_run, due_ms, issuer, known_reserved_name};
 use crate::{
     clock, disk_space,
     ensure::is_populated,
@@ -98,7 +98,7 @@ fn of_members(root: &Root, ledger: &Ledger) -> Gauges {
     gauges
 }
 
-/// Writes everything, at the end of a timer's run. An alert reports outdated metrics.
+/// Writes all metrics, at the end of a timer's run. An alert reports outdated metrics.
 pub(super) async fn write(root: &Root) {
     write_certificates(root);
     let Ok(ledger) = Ledger::current(root) else { return };
@@ -141,7 +141,7 @@ fn add_certificate(gauges: &mut Gauges, owner: &str, fact: &CertificateFact, is_
 /// The name of an issuer file's CA with each of its URLs, and whether it is healthy there.
 async fn probe(root: &Root, path: &str) -> Vec<(String, String, bool)> {
     let Ok(Some(issuer)) = issuer(root, path) else { return Vec::new() };
-    let client = ca::client(&issuer.root_pem, None, known_name(root, &issuer).as_deref());
+    let client = ca::client(&issuer.root_pem, None, known_reserved_name(root, &issuer).as_deref());
     let probes = issuer.urls.iter().map(async |url| {
         let is_up = match &client {
             Ok(client) => check_health(client, url.clone()).await.is_ok(),

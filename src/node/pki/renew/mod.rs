@@ -81,7 +81,7 @@ enum Renewal {
 
 /// Renews the certificate if it is due or the request forces it.
 async fn renew(root: &Root, request: Request, operator: &str) -> Result<Renewal, Failed> {
-    learn_name(root, &request.issuer_path).await;
+    record_reserved_name(root, &request.issuer_path).await;
     let prepared = blocking("renew", {
         let root = root.clone();
         let request = request.clone();
@@ -97,13 +97,13 @@ async fn renew(root: &Root, request: Request, operator: &str) -> Result<Renewal,
     let (text, url) = renewed.map_err(|why| renewal_failed(&request.path, &due, &why))?;
     let mut offered = CertificateFact::default();
     x509::describe(&mut offered, text.as_bytes(), None);
-    if !request.force && !helps(&due.before, &offered, clock::now_ms()) {
+    if !request.force && !is_worth_installing(&due.before, &offered, clock::now_ms()) {
         return Ok(Renewal::NotDue(due.before.clone()));
     }
     let root = root.clone();
     let installed = blocking("renew", move || {
         replace_certificate(&request.path, &due, &text)?;
-        remember(&root, &due.issuer.name, &url);
+        remember_url(&root, &due.issuer.name, &url);
         let renewed = x509::fact(&root, &request.path, &request.key_path);
         Ok(Renewal::Renewed(renewed))
     });
@@ -207,7 +207,7 @@ fn prepare(root: &Root, request: &Request, operator: Option<&str>) -> Result<Pre
     // Both were parsed as PEM above.
     let text =
         |secret: &'_ Secret| std::str::from_utf8(secret.expose()).unwrap_or_default().to_owned();
-    let name = known_name(root, &issuer);
+    let name = known_reserved_name(root, &issuer);
     let chain_pem = text(&chain);
     let key_pem = text(&key);
     let identity = Some((chain_pem.as_str(), key_pem.as_str()));
@@ -264,7 +264,7 @@ pub(crate) async fn reach(root: &Root, path: &str) -> Result<(), String> {
     if issuer.urls.is_empty() {
         return Ok(());
     }
-    probe(root, &issuer, known_name(root, &issuer).as_deref()).await
+    probe(root, &issuer, known_reserved_name(root, &issuer).as_deref()).await
 }
 
 /// Checks that at least one URL of a CA is healthy, and presents `name` if one is given.
@@ -308,7 +308,7 @@ async fn check_health(client: &reqwest::Client, url: String) -> Result<(), Strin
 }
 
 /// The CA's reserved name, if it has ever presented it.
-fn known_name(root: &Root, issuer: &IssuerFile) -> Option<String> {
+fn known_reserved_name(root: &Root, issuer: &IssuerFile) -> Option<String> {
     let named: Option<ObservedName> =
         record::read(&named_path(root, &issuer.name), FORMAT).ok().flatten();
     (named?.root == issuer.fingerprint).then(|| reserved_ca_name(&issuer.name))
@@ -316,11 +316,11 @@ fn known_name(root: &Root, issuer: &IssuerFile) -> Option<String> {
 
 /// Checks whether the CA now presents its reserved name, and records that. An unreachable CA is
 /// reported when a renewal is due.
-async fn learn_name(root: &Root, path: &str) {
+async fn record_reserved_name(root: &Root, path: &str) {
     let Ok(Some(issuer)) = issuer(root, path) else {
         return;
     };
-    let is_known = known_name(root, &issuer).is_some() || !root.at(ledger::HOME).is_dir();
+    let is_known = known_reserved_name(root, &issuer).is_some() || !root.at(ledger::HOME).is_dir();
     let name = reserved_ca_name(&issuer.name);
     if is_known || probe(root, &issuer, Some(&name)).await.is_err() {
         return;
@@ -333,18 +333,18 @@ async fn learn_name(root: &Root, path: &str) {
     let _ = record::write(&named_path(root, &issuer.name), &named);
 }
 
-/// When two thirds of the lifetime have passed, less up to a twentieth of it. The fingerprint,
-/// which differs with each serial number, chooses that share. Certificates from one apply
-/// therefore do not restart an application on all of its hosts in the same minutes.
+/// The time at which renewal is due: after two thirds of the lifetime, minus up to a twentieth of
+/// it. The fingerprint, which differs with each serial number, chooses that share. Certificates
+/// from one apply therefore do not restart an application on all of its hosts in the same minutes.
 fn due_ms(present: &CertificateFact) -> i64 {
     let lifetime = x509::expires_ms(present) - present.not_before_ms;
     let share = present.fingerprint.get(..4).and_then(|hex| i64::from_str_radix(hex, 16).ok());
     present.not_before_ms + lifetime / 3 * 2 - lifetime / 20 * share.unwrap_or(0) / 0x1_0000
 }
 
-/// If only the intermediate is due, a certificate with the same one would be due again at once,
-/// and each replacement may restart an application.
-fn helps(present: &CertificateFact, offered: &CertificateFact, now_ms: i64) -> bool {
+/// If only the intermediate's expiry makes the renewal due, a new certificate with the same
+/// intermediate would be due again at once, and each replacement may restart an application.
+fn is_worth_installing(present: &CertificateFact, offered: &CertificateFact, now_ms: i64) -> bool {
     offered.chain_not_after_ms != present.chain_not_after_ms
         || is_due(&CertificateFact { chain_not_after_ms: 0, ..present.clone() }, now_ms)
 }
@@ -461,7 +461,7 @@ fn path_of(root: &Root, ca: &str, kind: &str) -> PathBuf {
 }
 
 /// Records the URL that worked. This only saves time, so errors are ignored.
-fn remember(root: &Root, ca: &str, url: &str) {
+fn remember_url(root: &Root, ca: &str, url: &str) {
     if root.at(ledger::HOME).is_dir() {
         let last_url =
             LastUrl { format: FORMAT, written_by: record::VERSION.to_owned(), url: url.to_owned() };
@@ -522,10 +522,10 @@ mod tests {
         // The intermediate expires first.
         let signed_late = CertificateFact { chain_not_after_ms: 2_500, ..present };
         assert!(is_due(&signed_late, 2_000));
-        assert!(!helps(&signed_late, &signed_late, 2_600));
-        assert!(helps(&signed_late, &signed_late, 3_000), "the leaf itself is due");
+        assert!(!is_worth_installing(&signed_late, &signed_late, 2_600));
+        assert!(is_worth_installing(&signed_late, &signed_late, 3_000), "the leaf itself is due");
         let signed_again = CertificateFact { chain_not_after_ms: 9_000, ..signed_late.clone() };
-        assert!(helps(&signed_late, &signed_again, 2_600));
+        assert!(is_worth_installing(&signed_late, &signed_again, 2_600));
     }
 
     #[test]

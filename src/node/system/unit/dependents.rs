@@ -28,7 +28,8 @@ fn parse(text: &str) -> HashMap<String, String> {
         let units = units.unwrap_or_default().split_whitespace();
         found.extend(units.map(|unit| (unit.to_owned(), directive.to_owned())));
     }
-    // That is how a unit is enabled with RequiredBy=, and disabling the unit removes it.
+    // Enabling a unit with `RequiredBy=` creates this dependency, and disabling the unit removes
+    // it.
     found.remove("multi-user.target");
     found
 }

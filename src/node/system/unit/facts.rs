@@ -122,9 +122,9 @@ pub(super) fn parse(name: &str, block: &str, now_ms: i64, monotonic_us: i64) -> 
 /// `None` if the process has exited or is being executed.
 fn has_other_arguments(fact: &UnitFact) -> Option<bool> {
     let running = fs::read_to_string(format!("/proc/{}/cmdline", fact.main_pid)).ok()?;
-    let (_, is) = running.split_once('\0')?;
+    let (_, actual) = running.split_once('\0')?;
     let (_, expected) = fact.exec_start.first()?.split_once(' ')?;
-    Some(is.replace('\0', " ").trim_end() != expected)
+    Some(actual.replace('\0', " ").trim_end() != expected)
 }
 
 /// The user of a process; empty if it has exited.

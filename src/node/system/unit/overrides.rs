@@ -18,8 +18,8 @@ const DIRECTORIES: [&str; 6] = [
     "/etc/systemd/system.control",
 ];
 
-/// A further value of these adds to the unit's own, and only an empty one removes them.
-const LISTS: [&str; 10] = [
+/// For these settings, a drop-in adds to the unit's own values. Only an empty value removes them.
+const LIST_SETTINGS: [&str; 10] = [
     "AssertPathExists",
     "Environment",
     "ExecReload",
@@ -33,7 +33,8 @@ const LISTS: [&str; 10] = [
 ];
 
 /// These have no effect, or a drop-in can only add to them.
-const HARMLESS: [&str; 5] = ["After", "Description", "Documentation", "RequiresMountsFor", "Wants"];
+const HARMLESS_SETTINGS: [&str; 5] =
+    ["After", "Description", "Documentation", "RequiresMountsFor", "Wants"];
 
 /// Drop-ins for all units of a type are left out, because distributions ship them.
 pub(crate) fn overrides(root: &Root, unit: &str) -> Vec<Override> {
@@ -54,8 +55,8 @@ pub(crate) fn overrides(root: &Root, unit: &str) -> Vec<Override> {
         let changed = read(&path).into_iter().filter(|setting @ (name, value)| {
             own.iter().any(|(set, _)| set == name)
                 && !own.contains(setting)
-                && !HARMLESS.contains(&name.as_str())
-                && (value.is_empty() || !LISTS.contains(&name.as_str()))
+                && !HARMLESS_SETTINGS.contains(&name.as_str())
+                && (value.is_empty() || !LIST_SETTINGS.contains(&name.as_str()))
         });
         let settings = Vec::from_iter(changed.map(|(name, _)| name).collect::<BTreeSet<_>>());
         (!settings.is_empty()).then(|| Override { unit: unit.to_owned(), path, settings })

@@ -14,9 +14,9 @@ pub(super) fn setup_error(unit: &str) -> Option<String> {
     let text = properties(unit, "ExecMainStatus,ExecStartPre").ok()?;
     let status = setup_status(&text)?;
     let fact = facts(&[unit.to_owned()]).ok()?.pop()?;
-    let allowlist = if status == "203/EXEC" { command::allowlist() } else { "" };
+    let fapolicyd_hint = if status == "203/EXEC" { command::fapolicyd_hint() } else { "" };
     Some(format!(
-        "systemd could not set up the process of {unit} (status {status}){}{allowlist}",
+        "systemd could not set up the process of {unit} (status {status}){}{fapolicyd_hint}",
         drop_ins(&fact)
     ))
 }
