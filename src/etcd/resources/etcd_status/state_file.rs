@@ -95,9 +95,15 @@ fn users(attributes: &serde_json::Value) -> Option<(String, etcd_rbac::Desired)>
 
 #[cfg(test)]
 mod tests {
+    use std::{fs, path::Path};
+
+    use formats::digest::sha256;
+    use planner::name::NodeKey;
+    use prost::Message as _;
     use serde_json::json;
 
     use super::*;
+    use crate::etcd_status::Depth;
 
     #[test]
     fn rejects_encrypted_states_and_other_files() {
@@ -140,5 +146,31 @@ mod tests {
         let broken = state(resource("etcd_step_ca", &json!({"name": "main"})));
         let message = broken.err().map(|error| error.to_string());
         assert!(message.is_some_and(|message| message.starts_with("etcd_step_ca.main")));
+    }
+
+    /// The read-only login replays the request that the last apply recorded on the host. Any other
+    /// request is drift after an upgrade of the provider, even if only its order differs.
+    #[test]
+    fn a_refresh_requests_the_same_facts_as_in_0_6_0() {
+        let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/fixtures/state");
+        let digest = |resource_type: &str| {
+            let text = fs::read(fixtures.join(format!("{resource_type}-0.6.0.json")));
+            let instance: serde_json::Value =
+                serde_json::from_slice(&text.expect("a fixture")).expect("JSON");
+            let resource = json!({
+                "mode": "managed", "type": resource_type, "name": "frozen", "instances": [instance],
+            });
+            let state = json!({"version": 4, "resources": [resource]}).to_string();
+            let scope = resources_in_state(state.as_bytes()).expect("a state");
+            let key = NodeKey::parse("1").expect("a key");
+            let request = scope.resources[0].request(&key, Depth::Status);
+            sha256(&request.encode_to_vec())[..16].to_owned()
+        };
+        let types =
+            ["etcd_cluster", "etcd_step_ca", "etcd_backup_schedule", "etcd_client_certificate"];
+        assert_eq!(
+            types.map(digest),
+            ["1b9a1d6bb2920bb8", "29793b687e3fb58b", "0a5e7623345cdbff", "0376b553a3ccdc8c"]
+        );
     }
 }
