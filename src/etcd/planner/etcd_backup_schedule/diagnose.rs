@@ -1,24 +1,41 @@
-//! The problems of a backup schedule (see [`crate::problem`]).
+//! The diagnosis of a backup schedule (see [`crate::lifecycle::diagnosis`]).
 
 use super::{
     calendar::Calendar,
     config::Config,
     desired::Desired,
-    findings::{findings, record},
-    plan::superseded_by,
+    findings::{findings, newest, record},
     step::Step,
 };
 use crate::{
     backup::log_file,
     config::{node::Node, shell::quote},
-    lifecycle::on_hosts::OnHosts as _,
+    lifecycle::{
+        diagnosis::{Diagnosis, READY},
+        finding,
+        on_hosts::OnHosts as _,
+    },
     name::NodeKey,
     observation::observed::Observed,
     problem::{Action, Problem, ProblemKind},
 };
 
+pub(super) fn diagnose(desired: &Desired, observed: &Observed) -> Diagnosis {
+    let mut problems = drift(desired, observed);
+    let outage = Outage::find(desired, observed);
+    // Any drift explains the outage better.
+    if let Some(outage) = &outage
+        && problems.is_empty()
+    {
+        problems.push(outage.problem(desired, observed));
+    }
+    problems.extend(other_than_drift(desired, observed));
+    let status = outage.map_or_else(|| READY.to_owned(), |outage| outage.status(desired));
+    Diagnosis::new(problems, status)
+}
+
 /// These are not drift, because no apply can free disk space or grant a permission.
-pub(super) fn find(desired: &Desired, observed: &Observed) -> Vec<Problem> {
+fn other_than_drift(desired: &Desired, observed: &Observed) -> Vec<Problem> {
     let mut found = Vec::from_iter(ineffective_retention(desired));
     for key in desired.nodes.keys() {
         let Some(host) = observed.host(key) else {
@@ -44,7 +61,7 @@ pub(super) fn find(desired: &Desired, observed: &Observed) -> Vec<Problem> {
     found
 }
 
-/// Other schedules run on the hosts of a cluster or CA, which reports them.
+/// Only Talos schedules report unreachable hosts; otherwise the cluster or CA does.
 fn unreachable_host(desired: &Desired, key: &NodeKey) -> Option<Problem> {
     (desired.is_enabled && desired.cluster.talos.is_some()).then(|| {
         let text = format!("the backup host of {} is unreachable", desired.label(key));
@@ -80,42 +97,101 @@ fn large_retention(desired: &Desired, key: &NodeKey, capacity: u64) -> Option<Pr
     })
 }
 
-pub(super) fn rated_drift(desired: &Desired, observed: &Observed) -> Vec<Problem> {
-    let failing = |node: &Node, sentence| {
-        let host = node.host.clone();
-        let command = format!("tail {}", log_file(&desired.name));
-        Problem::new(ProblemKind::BackupsFail, sentence).action(Action::Inspect { host, command })
-    };
-    let hosts =
-        desired.nodes.iter().filter_map(|(key, node)| Some((key, node, observed.host(key)?)));
-    let mut found = Vec::new();
-    for (key, node, host) in hosts.clone() {
-        found.extend(findings(desired, observed, key, host).into_iter().filter_map(|finding| {
-            let sentence = format!("{}: {}", desired.label(key), finding.cause.into_drift()?);
-            Some(match finding.step {
+fn drift(desired: &Desired, observed: &Observed) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for (key, node) in &desired.nodes {
+        let Some(host) = observed.host(key) else { continue };
+        for (step, sentence) in finding::drift(desired, key, findings(desired, observed, key, host))
+        {
+            problems.push(match step {
                 Step::Install { .. } | Step::Certify { .. } => {
-                    Problem::repairable(ProblemKind::Drift, sentence)
+                    Problem::drift(ProblemKind::Drift, sentence)
                 }
-                _ => failing(node, sentence),
-            })
-        }));
+                _ => Problem::drift(ProblemKind::BackupsFail, sentence)
+                    .action(read_log(desired, node)),
+            });
+        }
     }
-    let status = desired.status(observed);
-    if found.is_empty() && status != "ready" {
-        let is_superseded = superseded_by(desired, observed).is_some();
-        found.push(match (hosts.clone().next(), listing_command(desired)) {
-            (Some((_, node, _)), _) if is_superseded => failing(node, status),
-            (Some((_, node, _)), _) => failing(node, status).hint(
-                "Read the schedule's log, and correct the cause. Then run \
-                 `terraform-provider-etcd backup`, or wait for the timer.",
-            ),
-            (None, Some(command)) => {
-                Problem::new(ProblemKind::BackupsUnknown, status).action(Action::Run(command))
+    problems
+}
+
+fn read_log(desired: &Desired, node: &Node) -> Action {
+    let command = format!("tail {}", log_file(&desired.name));
+    Action::Inspect { host: node.host.clone(), command }
+}
+
+/// Why an enabled schedule is not known to take backups.
+enum Outage {
+    /// Holds the marker that supersedes the cluster.
+    Superseded(String),
+    HostsUnreachable,
+    HostsLackSchedule,
+    NoBackup,
+    FailedEverywhere,
+}
+
+impl Outage {
+    fn find(desired: &Desired, observed: &Observed) -> Option<Self> {
+        if !desired.is_enabled {
+            return None;
+        }
+        let hosts = || desired.nodes.keys().map(|key| observed.host(key));
+        let records = || hosts().map(|host| record(desired, host?));
+        let mut markers = records().flatten().map(|record| record.superseded_by);
+        if let Some(marker) = markers.find(|marker| !marker.is_empty()) {
+            return Some(Self::Superseded(marker));
+        }
+        if newest(desired, observed).is_some() {
+            let all_fail = records().all(|record| record.is_none_or(|record| record.failures > 0));
+            return all_fail.then_some(Self::FailedEverywhere);
+        }
+        // Only the host that took a backup has a record of it.
+        Some(if hosts().any(|host| host.is_none()) {
+            Self::HostsUnreachable
+        } else if hosts().flatten().any(|host| host.owner.is_none()) {
+            Self::HostsLackSchedule
+        } else {
+            Self::NoBackup
+        })
+    }
+
+    fn status(&self, desired: &Desired) -> String {
+        let location = desired.location();
+        match self {
+            Self::Superseded(marker) => {
+                format!("uploads have stopped, because {marker} supersedes the cluster")
             }
-            (None, None) => Problem::new(ProblemKind::BackupsUnknown, status).without_remedy(),
-        });
+            Self::HostsUnreachable => {
+                format!("the latest backup in {location} is unknown, because hosts are unreachable")
+            }
+            Self::HostsLackSchedule => format!(
+                "the latest backup in {location} is unknown, because hosts lack the schedule"
+            ),
+            Self::NoBackup => format!("there is no backup in {location}"),
+            Self::FailedEverywhere => "the last backup failed on every host".to_owned(),
+        }
     }
-    found
+
+    fn problem(&self, desired: &Desired, observed: &Observed) -> Problem {
+        let sentence = self.status(desired);
+        let reachable = desired.nodes.iter().find(|(key, _)| observed.host(key).is_some());
+        let Some((_, node)) = reachable else {
+            let problem = Problem::new(ProblemKind::BackupsUnknown, sentence);
+            return match listing_command(desired) {
+                Some(command) => problem.action(Action::Run(command)),
+                None => problem.without_remedy(),
+            };
+        };
+        let problem =
+            Problem::new(ProblemKind::BackupsFail, sentence).action(read_log(desired, node));
+        if matches!(self, Self::Superseded(_)) {
+            return problem;
+        }
+        problem.hint(
+            "Read the schedule's log, and correct the cause. Then run \
+             `terraform-provider-etcd backup`, or wait for the timer.",
+        )
+    }
 }
 
 fn listing_command(desired: &Desired) -> Option<String> {
@@ -147,10 +223,10 @@ mod tests {
         let (mut desired, mut hosts) = (desired(), applied(&desired()));
         hosts.remove(&key("1"));
         let observed = observe(hosts);
-        assert_eq!(find(&desired, &observed), []);
+        assert_eq!(other_than_drift(&desired, &observed), []);
         desired.cluster.talos = Some(Talos { endpoints: Vec::new(), root_pem: String::new() });
         assert_eq!(
-            crate::lifecycle::problems::attribute(&desired, &observed),
+            diagnose(&desired, &observed).problems_attribute(),
             [format!("the backup host of {} is unreachable", desired.label(&key("1")))]
         );
     }

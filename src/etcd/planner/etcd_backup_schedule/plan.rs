@@ -1,10 +1,6 @@
-//! The plan, drift and status of a backup schedule.
+//! The plan of a backup schedule.
 
-use super::{
-    desired::Desired,
-    findings::{findings, newest, record},
-    step::Step,
-};
+use super::{desired::Desired, findings::findings, step::Step};
 use crate::{
     lifecycle::{finding, on_hosts::OnHosts as _},
     observation::observed::Observed,
@@ -35,46 +31,6 @@ pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
     steps
 }
 
-/// The sorted differences on the observed hosts, one sentence each.
-pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
-    finding::drift(desired, observed, |key, host| findings(desired, observed, key, host))
-}
-
-/// The marker that has stopped a host's uploads.
-pub(super) fn superseded_by(desired: &Desired, observed: &Observed) -> Option<String> {
-    let records = desired.nodes.keys().filter_map(|key| record(desired, observed.host(key)?));
-    records.map(|record| record.superseded_by).find(|marker| !marker.is_empty())
-}
-
-/// `ready`, or why backups may be missing.
-pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
-    if !desired.is_enabled {
-        return "ready".to_owned();
-    }
-    let fails = |key: &&_| {
-        let record = observed.host(key).and_then(|host| record(desired, host));
-        record.is_none_or(|record| record.failures > 0)
-    };
-    if let Some(marker) = superseded_by(desired, observed) {
-        format!("uploads have stopped, because {marker} supersedes the cluster")
-    } else if newest(desired, observed).is_none() {
-        let location = desired.location();
-        let mut hosts = desired.nodes.keys().map(|key| observed.host(key));
-        // Only the host that took a backup has a record of it.
-        if hosts.clone().any(|host| host.is_none()) {
-            format!("the latest backup in {location} is unknown, because hosts are unreachable")
-        } else if hosts.any(|host| host.is_some_and(|host| host.owner.is_none())) {
-            format!("the latest backup in {location} is unknown, because hosts lack the schedule")
-        } else {
-            format!("there is no backup in {location}")
-        }
-    } else if desired.nodes.keys().all(|key| fails(&key)) {
-        "the last backup failed on every host".to_owned()
-    } else {
-        "ready".to_owned()
-    }
-}
-
 #[cfg(test)]
 #[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
 mod tests {
@@ -85,6 +41,7 @@ mod tests {
     use crate::{
         backup::{Encryption, Record, record_file},
         etcd_backup_schedule::{
+            findings::record,
             fixture::{applied, desired, key, observe, set_record},
             installed,
         },
@@ -100,9 +57,9 @@ mod tests {
         let observed = observe(hosts);
         let (steps, blocked) = plan(&configured, &observed);
         assert_eq!(blocked, Vec::<String>::new());
-        let mut lines = drift(&configured, &observed);
+        let mut lines = configured.drift(&observed);
         lines.extend(steps.iter().map(ToString::to_string));
-        lines.push(status(&configured, &observed));
+        lines.push(configured.status(&observed));
         expected.assert_eq(&lines.join("\n"));
     }
 
@@ -117,9 +74,9 @@ mod tests {
         for host in hosts.values_mut() {
             host.files.remove(&record_file(&desired().name));
         }
-        assert!(status(&desired(), &observe(hosts.clone())).starts_with("there is no backup"));
+        assert!(desired().status(&observe(hosts.clone())).starts_with("there is no backup"));
         hosts.insert(key("1"), HostFacts::default());
-        assert!(status(&desired(), &observe(hosts)).contains("is unknown"));
+        assert!(desired().status(&observe(hosts)).contains("is unknown"));
     }
 
     #[test]
@@ -145,7 +102,7 @@ mod tests {
                 host.files.insert(progress_file(&configured.name), file);
             }
             let observed = observe(hosts);
-            let mut lines = drift(&configured, &observed);
+            let mut lines = configured.drift(&observed);
             lines.extend(plan(&configured, &observed).0.iter().map(ToString::to_string));
             lines
         };
@@ -219,7 +176,7 @@ mod tests {
                 ..record(&configured, host).expect("a record")
             };
             set_record(host, &record);
-            drift(&configured, &observe(hosts))
+            configured.drift(&observe(hosts))
         };
         assert_eq!(drift_after(8, ""), [""; 0]);
         assert_eq!(
@@ -252,7 +209,7 @@ mod tests {
             for host in hosts.values_mut() {
                 host.now_ms = now_ms;
             }
-            drift(&desired(), &observe(hosts))
+            desired().drift(&observe(hosts))
         };
         assert_eq!(hosts(1), [""; 0]);
         assert_eq!(
@@ -276,7 +233,7 @@ mod tests {
                 let mut hosts = applied(&configured);
                 hosts.get_mut(&key("1")).expect("a host").now_ms =
                     1_797_845_400_000 + days * 86_400_000;
-                let drift = drift(&configured, &observe(hosts));
+                let drift = configured.drift(&observe(hosts));
                 drift.iter().any(|line| line.contains("no backup since"))
             };
             assert!(!is_drift(fresh_days) && is_drift(stale_days), "{calendar}");
@@ -406,7 +363,7 @@ mod tests {
         let mut hosts = applied(&configured);
         hosts.get_mut(&key("2")).expect("a host").files.remove("/srv/backups");
         assert_eq!(
-            drift(&configured, &observe(hosts)),
+            configured.drift(&observe(hosts)),
             ["node 2 (10.0.1.12): /srv/backups is missing"]
         );
     }

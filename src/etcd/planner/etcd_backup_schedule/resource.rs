@@ -8,10 +8,10 @@ use model::Diagnostics;
 use super::{
     checks::{View, check},
     desired::Desired,
-    diagnose,
+    diagnose::diagnose,
     install::schedule_metrics,
     needs::Needs,
-    plan::{announce_creation, drift, plan, status},
+    plan::{announce_creation, plan},
 };
 use crate::{
     backup::{delta::progress_file, record_file},
@@ -19,13 +19,13 @@ use crate::{
     host::rendered_file::{RenderedFile, sha256},
     lifecycle::{
         check::Stage,
+        diagnosis::Diagnosis,
         finding::with_new_hosts,
         on_hosts::{Forecast, OnHosts},
         volatile_facts,
     },
     name::{Name, NodeKey},
     observation::{facts::HostFacts, observed::Observed},
-    problem::Problem,
 };
 
 impl OnHosts for Desired {
@@ -90,26 +90,14 @@ impl OnHosts for Desired {
         Forecast::of(&steps, if view.is_repair() { Vec::new() } else { blocked })
     }
 
-    fn drift(&self, observed: &Observed) -> Vec<String> {
-        drift(self, observed)
+    fn diagnose(&self, observed: &Observed) -> Diagnosis {
+        diagnose(self, observed)
     }
 
     fn upgraded_file(&self, _key: &NodeKey, host: &HostFacts) -> Option<RenderedFile> {
         Some(schedule_metrics(self)).filter(|file| {
             !host.files.contains_key(&file.path) && !host.deleted.contains(&file.path)
         })
-    }
-
-    fn rated_drift(&self, observed: &Observed) -> Vec<Problem> {
-        diagnose::rated_drift(self, observed)
-    }
-
-    fn problems(&self, observed: &Observed) -> Vec<Problem> {
-        diagnose::find(self, observed)
-    }
-
-    fn status(&self, observed: &Observed) -> String {
-        status(self, observed)
     }
 
     fn is_same(&self, now: &Observed, before: &Observed) -> bool {
@@ -127,6 +115,6 @@ impl OnHosts for Desired {
         };
         volatile_facts::is_same(&without_records(now), &without_records(before))
             && plan(self, now) == plan(self, before)
-            && drift(self, now) == drift(self, before)
+            && self.drift(now) == self.drift(before)
     }
 }

@@ -3,6 +3,7 @@
 mod checks;
 mod config;
 mod desired;
+mod diagnose;
 mod findings;
 #[cfg(test)]
 mod fixture;

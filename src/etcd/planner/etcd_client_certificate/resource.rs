@@ -7,7 +7,7 @@ use model::Diagnostics;
 use super::{
     checks::{CHECKS, View},
     desired::Desired,
-    findings::{findings, is_valid},
+    diagnose::diagnose,
     plan::{plan, renewing},
 };
 use crate::{
@@ -15,14 +15,13 @@ use crate::{
     host::rendered_file::sha256,
     lifecycle::{
         check::{self, Stage},
-        finding::{self, with_new_hosts},
+        diagnosis::Diagnosis,
+        finding::with_new_hosts,
         on_hosts::{Forecast, OnHosts},
         volatile_facts,
     },
     name::{Name, NodeKey},
-    observation::{facts::Fact, observed::Observed},
-    pki::renewal::unrenewable,
-    problem::{Action, Problem, ProblemKind},
+    observation::observed::Observed,
 };
 
 impl OnHosts for Desired {
@@ -92,67 +91,8 @@ impl OnHosts for Desired {
         Forecast::of(&steps, if view.is_repair() { Vec::new() } else { blocked })
     }
 
-    fn drift(&self, observed: &Observed) -> Vec<String> {
-        let mut sentences = finding::drift(self, observed, |key, host| findings(self, key, host));
-        let path = &self.certificate_file;
-        sentences.extend(self.nodes.keys().filter_map(|key| {
-            let host = observed.host(key)?;
-            let why = unrenewable(path, host.certificates.get(path)?, host.now_ms)?;
-            Some(format!("{}: {why}", self.label(key)))
-        }));
-        sentences.sort();
-        sentences
-    }
-
-    fn rated_drift(&self, observed: &Observed) -> Vec<Problem> {
-        let mut found = Vec::new();
-        for (key, node) in &self.nodes {
-            let Some(host) = observed.host(key) else {
-                let text = format!("the certificate could not be checked on {}", self.label(key));
-                let action = Action::CheckSsh(node.host.clone());
-                found.push(Problem::new(ProblemKind::ClientUnchecked, text).action(action));
-                continue;
-            };
-            let kind = match host.certificates.get(&self.certificate_file) {
-                Some(fact) if fact.is_outside_validity(host.now_ms) => {
-                    ProblemKind::InvalidCertificate
-                }
-                _ => ProblemKind::Drift,
-            };
-            let mut drift =
-                self.drift(&Observed::of([(key.clone(), Fact::Known(host.clone()))].into()));
-            if drift.is_empty() && !is_valid(self, host) {
-                drift.push(format!("no valid certificate was found on {}", self.label(key)));
-            }
-            found.extend(drift.into_iter().map(|sentence| Problem::repairable(kind, sentence)));
-        }
-        found
-    }
-
-    fn problems(&self, _observed: &Observed) -> Vec<Problem> {
-        Vec::new()
-    }
-
-    fn status(&self, observed: &Observed) -> String {
-        let mut refused = Vec::new();
-        let mut unobserved = Vec::new();
-        for key in self.nodes.keys() {
-            match observed.host(key) {
-                Some(host) if is_valid(self, host) => {}
-                Some(_) => refused.push(self.label(key)),
-                None => unobserved.push(self.label(key)),
-            }
-        }
-        let mut parts = Vec::new();
-        if !refused.is_empty() {
-            let hosts = refused.join(", ");
-            parts.push(format!("no valid certificate was found on {hosts}"));
-        }
-        if !unobserved.is_empty() {
-            let hosts = unobserved.join(", ");
-            parts.push(format!("the certificate could not be checked on {hosts}"));
-        }
-        if parts.is_empty() { "ready".to_owned() } else { parts.join("; ") }
+    fn diagnose(&self, observed: &Observed) -> Diagnosis {
+        diagnose(self, observed)
     }
 
     fn is_same(&self, now: &Observed, before: &Observed) -> bool {

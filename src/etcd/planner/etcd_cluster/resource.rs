@@ -9,8 +9,7 @@ use crate::{
     etcd_cluster::{
         change::{Change, Desired, nodes::forces_new_cluster},
         copies::has_unmanaged_data,
-        diagnose,
-        findings::drift::drift,
+        diagnose::diagnose,
         forecast::forecast,
         names,
         phases::{members::bootstrap::announce_creation, transitions::move_nodes},
@@ -24,7 +23,6 @@ use crate::{
         state::{
             cluster::ClusterState,
             lineage::{has_unfinished_recovery, recovering},
-            status::status,
         },
         steady::is_same,
         takeover,
@@ -32,12 +30,11 @@ use crate::{
     host::{loaded, rendered_file::RenderedFile},
     lifecycle::{
         check::Stage,
-        dead_host::Impact,
+        diagnosis::Diagnosis,
         on_hosts::{Forecast, OnHosts, PartialUpdate},
     },
     name::{Name, NodeKey},
     observation::{facts::HostFacts, observed::Observed},
-    problem::Problem,
 };
 
 impl OnHosts for Desired {
@@ -153,28 +150,12 @@ impl OnHosts for Desired {
         not_applied(self, &ClusterState::new(desired, observed))
     }
 
-    fn drift(&self, observed: &Observed) -> Vec<String> {
-        drift(&ClusterState::new(self, observed))
+    fn diagnose(&self, observed: &Observed) -> Diagnosis {
+        diagnose(&ClusterState::new(self, observed))
     }
 
     fn upgraded_file(&self, key: &NodeKey, host: &HostFacts) -> Option<RenderedFile> {
         loaded::upgraded_unit(&names::unit(&self.name, key), host)
-    }
-
-    fn impact(&self, _: &NodeKey, observed: &Observed) -> Option<Impact> {
-        Some(diagnose::impact(&ClusterState::new(self, observed)))
-    }
-
-    fn rated_drift(&self, observed: &Observed) -> Vec<Problem> {
-        diagnose::rated_drift(&ClusterState::new(self, observed))
-    }
-
-    fn problems(&self, observed: &Observed) -> Vec<Problem> {
-        diagnose::find(&ClusterState::new(self, observed))
-    }
-
-    fn status(&self, observed: &Observed) -> String {
-        status(&ClusterState::new(self, observed))
     }
 
     fn is_same(&self, now: &Observed, before: &Observed) -> bool {

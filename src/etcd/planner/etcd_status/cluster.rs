@@ -12,7 +12,7 @@ use formats::etcd::quorum::Quorum;
 
 use crate::{
     etcd_cluster::{ClusterState, Desired, Role, Trust, kept_stem, names, raised},
-    lifecycle::{problems, timer_helper::all_drift},
+    lifecycle::problems::diagnose_with_errors,
     name::NodeKey,
     observation::{
         facts::{Fact, HostFacts},
@@ -91,23 +91,24 @@ pub struct Expiry {
 impl Cluster {
     /// Derives the status from the observed facts.
     pub fn new(desired: &Desired, observed: &Observed, dependents: &[Dependent]) -> Self {
+        let state = ClusterState::new(desired, observed);
         let responding = || desired.nodes.keys().filter_map(|key| observed.member(key));
         let healthy = desired.nodes.keys().filter(|key| observed.is_healthy(key));
         let healthy = healthy.count();
         let leader = desired.nodes.keys().find(|key| observed.leads(key));
         let versions: BTreeSet<&str> = responding().map(|etcd| etcd.version.as_str()).collect();
-        let alarms: BTreeSet<String> = raised(&ClusterState::new(desired, observed))
-            .into_iter()
-            .map(|(_, kind)| kind.to_string())
-            .collect();
-        let drift = all_drift(desired, observed);
+        let alarms: BTreeSet<String> =
+            raised(&state).into_iter().map(|(_, kind)| kind.to_string()).collect();
+        let diagnosis = diagnose_with_errors(desired, observed);
+        // Old and unmanaged members vote too.
+        let voters = state.voters();
         let database_bytes = responding().map(|etcd| etcd.database_size_bytes).max();
         let mut cluster = Self {
             name: desired.name.to_string(),
             id: desired.id.clone(),
             health: Health::Ready,
             healthy_members: healthy,
-            tolerated_failures: Quorum::of(desired.nodes.len()).spare(healthy).unwrap_or(0),
+            tolerated_failures: Quorum::of(voters.total()).spare(voters.healthy()).unwrap_or(0),
             leader: leader.map(ToString::to_string),
             versions: versions.into_iter().map(str::to_owned).collect(),
             database_bytes: database_bytes.unwrap_or_default(),
@@ -117,9 +118,9 @@ impl Cluster {
             backups: dependents.iter().filter_map(|dependent| dependent.backup.clone()).collect(),
             members: desired.nodes.keys().map(|key| member(desired, observed, key)).collect(),
             problems: Vec::new(),
-            drift,
+            drift: diagnosis.drift(),
         };
-        let mut problems = problems::all(desired, observed);
+        let mut problems = diagnosis.problems;
         problems.extend(dependents.iter().flat_map(|dependent| dependent.problems.clone()));
         cluster.problems = sorted(problems);
         cluster.health = worst(&cluster.problems);

@@ -252,7 +252,7 @@ fn clock_skew(desired: &Desired, observed: &Observed) -> Option<Problem> {
             duration(skew_ms),
             desired.label(key)
         );
-        Problem::new(ProblemKind::ClockSkew, sentence).action(inspect(
+        Problem::new(ProblemKind::ClocksDiffer, sentence).action(inspect(
             desired,
             key,
             "timedatectl timesync-status",

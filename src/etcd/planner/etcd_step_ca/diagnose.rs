@@ -1,15 +1,28 @@
-//! The problems of a CA (see [`crate::problem`]).
+//! The diagnosis of a CA (see [`crate::lifecycle::diagnosis`]).
 
-use model::Diagnostics;
+use model::{Diagnostic, Diagnostics};
 
 use super::{
     copies,
     desired::{Desired, View},
+    findings::findings,
+    names,
+    root::other_root,
 };
 use crate::{
-    lifecycle::{dead_host::Impact, on_hosts::OnHosts as _, problems},
+    host::drop_in,
+    lifecycle::{
+        dead_host::Impact,
+        diagnosis::{Diagnosis, READY},
+        finding,
+        on_hosts::OnHosts as _,
+        problems,
+    },
     name::NodeKey,
-    observation::{facts::Fact, observed::Observed},
+    observation::{
+        facts::{CaFact, CheckResult, Fact},
+        observed::Observed,
+    },
     problem::{Action, Problem, ProblemKind},
 };
 
@@ -81,7 +94,31 @@ impl<'a> Expiry<'a> {
     }
 }
 
-pub(super) fn find(desired: &Desired, observed: &Observed) -> Vec<Problem> {
+pub(super) fn diagnose(desired: &Desired, observed: &Observed) -> Diagnosis {
+    let mut problems = other_than_drift(desired, observed);
+    let outage = if let Some(Diagnostic { summary, .. }) = other_root(desired, observed) {
+        // With a different root, the rest of the CA is not ours either.
+        problems.push(Problem::drift(ProblemKind::Drift, summary.clone()));
+        Some(Outage::with_cause(desired, observed, summary))
+    } else {
+        for key in desired.nodes.keys() {
+            let drift = finding::drift(desired, key, findings(desired, observed, key));
+            problems.extend(drift.map(|(_, text)| Problem::drift(ProblemKind::Drift, text)));
+        }
+        let cause = why_not_signing(desired, observed);
+        cause.map(|cause| Outage::with_cause(desired, observed, cause))
+    };
+    let mut status = READY.to_owned();
+    if let Some(outage) = outage {
+        status = outage.status;
+        problems.push(outage.problem);
+    }
+    let unreachable = desired.nodes.keys().filter(|key| observed.host(key).is_none());
+    let impacts = unreachable.map(|key| (key.clone(), impact(desired, key, observed))).collect();
+    Diagnosis { impacts, ..Diagnosis::new(problems, status) }
+}
+
+fn other_than_drift(desired: &Desired, observed: &Observed) -> Vec<Problem> {
     let expiring = Expiry::all(desired, observed).into_iter().filter(|one| one.days() < SOON_DAYS);
     let standbys = desired.nodes.iter().filter(|(key, _)| **key != desired.active);
     let unreachable =
@@ -106,33 +143,64 @@ fn damaged_root_key(desired: &Desired, observed: &Observed) -> Option<Problem> {
     Some(Problem::new(ProblemKind::RootKeyDamaged, text).detail(detail))
 }
 
-pub(super) fn rated_drift(desired: &Desired, observed: &Observed) -> Vec<Problem> {
-    let drift = desired.drift(observed).into_iter();
-    let status = Some(desired.status(observed)).filter(|status| status != "ready");
-    let status = status.map(|status| match observed.hosts.get(&desired.active) {
-        Some(Fact::Known(_)) => Problem::repairable(ProblemKind::CaDown, status),
-        Some(Fact::Unknown(why)) => {
-            let active = desired.label(&desired.active);
-            let next = successor(desired, observed);
-            Problem::new(
-                ProblemKind::HostsUnreachable,
-                format!("{active} is unreachable ({why}){next}"),
-            )
-            .action(Action::CheckSsh(desired.nodes[&desired.active].host.clone()))
+/// The CA is not known to sign.
+struct Outage {
+    status: String,
+    problem: Problem,
+}
+
+impl Outage {
+    fn with_cause(desired: &Desired, observed: &Observed, status: String) -> Self {
+        let problem = match observed.hosts.get(&desired.active) {
+            Some(Fact::Known(_)) => Problem::repairable(ProblemKind::CaDown, &status),
+            Some(Fact::Unknown(why)) => {
+                let active = desired.label(&desired.active);
+                let failover = failover_hint(desired, observed);
+                let sentence = format!("{active} is unreachable ({why}){failover}");
+                Problem::new(ProblemKind::HostsUnreachable, sentence)
+                    .action(Action::CheckSsh(desired.nodes[&desired.active].host.clone()))
+            }
+            None => Problem::new(ProblemKind::HostsUnreachable, &status),
+        };
+        Self { status, problem }
+    }
+}
+
+/// `None` if the active node signs, and would do so after a restart.
+fn why_not_signing(desired: &Desired, observed: &Observed) -> Option<String> {
+    let label = desired.label(&desired.active);
+    let host = match observed.hosts.get(&desired.active) {
+        Some(Fact::Known(host)) => host,
+        // The reason changes from run to run, and the refresh reports it in a warning.
+        Some(Fact::Unknown(_)) => {
+            return Some(format!("{label} is unreachable{}", failover_hint(desired, observed)));
         }
-        None => Problem::new(ProblemKind::HostsUnreachable, status),
-    });
-    drift.map(|sentence| Problem::repairable(ProblemKind::Drift, sentence)).chain(status).collect()
+        None => return Some(format!("{label} was not observed")),
+    };
+    Some(match &host.ca {
+        Some(ca) if host.owner.is_some() && !ca.lost.is_empty() => {
+            format!("step-ca on {label} will not start again: {} is missing", ca.lost.join(", "))
+        }
+        Some(CaFact { healthy: true, signing: CheckResult::Failed(why), .. }) => {
+            format!("step-ca on {label} will not start again: {why}")
+        }
+        Some(ca) if ca.healthy => return None,
+        Some(ca) if ca.present => {
+            let unit = host.units.get(&names::unit(desired.instance.as_ref()));
+            format!("step-ca on {label} is not responding{}", drop_in::because(unit))
+        }
+        _ => format!("there is no CA on {label}"),
+    })
 }
 
 /// A hint that names the standby that can replace the active node.
-pub(super) fn successor(desired: &Desired, observed: &Observed) -> String {
+fn failover_hint(desired: &Desired, observed: &Observed) -> String {
     copies::source(desired, observed).map_or_else(String::new, |key| {
         format!("; {} has its keys: set active_node = \"{key}\" and apply", desired.label(key))
     })
 }
 
-pub(super) fn impact(desired: &Desired, key: &NodeKey, observed: &Observed) -> Impact {
+fn impact(desired: &Desired, key: &NodeKey, observed: &Observed) -> Impact {
     let name = &desired.name;
     let label = desired.label(key);
     if *key != desired.active {
@@ -194,7 +262,7 @@ mod tests {
         let mut host = host(&desired);
         host.ca.as_mut().expect("a CA").root_key = "it is truncated".to_owned().into();
         let observed = observation_of(host);
-        let problems = problems::attribute(&desired, &observed);
+        let problems = diagnose(&desired, &observed).problems_attribute();
         assert_eq!(problems, ["the root key on node 1 (10.0.1.10) is damaged"]);
         assert_eq!((&*desired.status(&observed), desired.drift(&observed)), ("ready", vec![]));
     }

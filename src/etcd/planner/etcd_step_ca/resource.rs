@@ -2,38 +2,35 @@
 
 use std::collections::BTreeMap;
 
-use model::{AttributeName, Diagnostic, Diagnostics};
+use model::{AttributeName, Diagnostics};
 
 use super::{
     checks::CHECKS,
     config::Config,
     desired::{Desired, View},
-    diagnose,
-    findings::findings,
+    diagnose::diagnose,
     machine, names,
     origin_checks::Answers,
     plan::{announce_standby, plan},
-    root::other_root,
     step::Step,
     takeover,
 };
 use crate::{
     config::node::Node,
-    host::{drop_in, loaded, rendered_file::RenderedFile},
+    host::{loaded, rendered_file::RenderedFile},
     lifecycle::{
         check::{self, Stage},
-        dead_host::Impact,
+        diagnosis::Diagnosis,
         finding,
         on_hosts::{Forecast, OnHosts},
         volatile_facts,
     },
     name::{Name, NodeKey},
     observation::{
-        facts::{CaFact, CheckResult, Fact, HostFacts},
+        facts::{Fact, HostFacts},
         observed::Observed,
     },
     pki::issuer::root_path,
-    problem::Problem,
     release::version,
 };
 
@@ -170,57 +167,12 @@ impl OnHosts for Desired {
         unobserved.map(reason).chain(rules).collect()
     }
 
-    fn drift(&self, observed: &Observed) -> Vec<String> {
-        // With a different root, the rest of the CA is not ours either.
-        if let Some(Diagnostic { summary, .. }) = other_root(self, observed) {
-            return vec![summary];
-        }
-        finding::drift(self, observed, |key, _| findings(self, observed, key))
+    fn diagnose(&self, observed: &Observed) -> Diagnosis {
+        diagnose(self, observed)
     }
 
     fn upgraded_file(&self, _key: &NodeKey, host: &HostFacts) -> Option<RenderedFile> {
         loaded::upgraded_unit(&names::unit(self.instance.as_ref()), host)
-    }
-
-    fn impact(&self, key: &NodeKey, observed: &Observed) -> Option<Impact> {
-        Some(diagnose::impact(self, key, observed))
-    }
-
-    fn rated_drift(&self, observed: &Observed) -> Vec<Problem> {
-        diagnose::rated_drift(self, observed)
-    }
-
-    fn problems(&self, observed: &Observed) -> Vec<Problem> {
-        diagnose::find(self, observed)
-    }
-
-    fn status(&self, observed: &Observed) -> String {
-        if let Some(Diagnostic { summary, .. }) = other_root(self, observed) {
-            return summary;
-        }
-        let label = self.label(&self.active);
-        match observed.hosts.get(&self.active) {
-            None => format!("{label} was not observed"),
-            // The reason changes from run to run, and the refresh reports it in a warning.
-            Some(Fact::Unknown(_)) => {
-                format!("{label} is unreachable{}", diagnose::successor(self, observed))
-            }
-            Some(Fact::Known(host)) => match &host.ca {
-                Some(ca) if host.owner.is_some() && !ca.lost.is_empty() => format!(
-                    "step-ca on {label} will not start again: {} is missing",
-                    ca.lost.join(", ")
-                ),
-                Some(CaFact { healthy: true, signing: CheckResult::Failed(why), .. }) => {
-                    format!("step-ca on {label} will not start again: {why}")
-                }
-                Some(ca) if ca.healthy => "ready".to_owned(),
-                Some(ca) if ca.present => {
-                    let unit = host.units.get(&names::unit(self.instance.as_ref()));
-                    format!("step-ca on {label} is not responding{}", drop_in::because(unit))
-                }
-                _ => format!("there is no CA on {label}"),
-            },
-        }
     }
 
     fn is_same(&self, now: &Observed, before: &Observed) -> bool {

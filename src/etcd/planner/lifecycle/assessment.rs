@@ -13,6 +13,7 @@ use crate::{
     consent::Consent,
     lifecycle::{
         check::Stage,
+        diagnosis::READY,
         identity::{consent_if_rebuilt, name_unknown},
         machines::Machines,
         on_hosts::{OnHosts, View, check_departures, departures, titled},
@@ -211,7 +212,7 @@ impl<D: OnHosts> Update<D> {
             || view.connection_changed
             || view.has_new_machine()
             || view.before.as_ref().is_some_and(|before| before.differs_from(&view.desired))
-            || (self.stores_settings && follows.status.as_deref() != Some("ready"));
+            || (self.stores_settings && follows.status.as_deref() != Some(READY));
         if is_status_unknown || are_steps_open || differs {
             for reason in forecast.blocked {
                 let summary = format!("{what}: part of the change is blocked");

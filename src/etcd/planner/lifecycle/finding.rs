@@ -79,21 +79,16 @@ pub(crate) fn with_new_hosts<D: OnHosts>(view: &View<D>) -> Observed {
     observed
 }
 
-/// The sorted differences on the observed hosts, one sentence each.
+/// The drift among the findings of a node, each with its step and a sentence that names the node.
 pub(crate) fn drift<D: OnHosts, S>(
     desired: &D,
-    observed: &Observed,
-    find: impl Fn(&NodeKey, &HostFacts) -> Vec<Finding<S>>,
-) -> Vec<String> {
-    let mut sentences = Vec::new();
-    for key in desired.nodes().keys() {
-        let found = observed.host(key).map(|host| find(key, host));
-        let found = found.into_iter().flatten().filter_map(|finding| finding.cause.into_drift());
-        sentences.extend(found.map(|sentence| format!("{}: {sentence}", desired.label(key))));
-    }
-    sentences.sort();
-    sentences.dedup();
-    sentences
+    key: &NodeKey,
+    findings: Vec<Finding<S>>,
+) -> impl Iterator<Item = (S, String)> {
+    let label = desired.label(key);
+    findings.into_iter().filter_map(move |Finding { cause, step }| {
+        Some((step, format!("{label}: {}", cause.into_drift()?)))
+    })
 }
 
 /// How managed directories, files and timers differ from the configuration.

@@ -15,7 +15,7 @@ use crate::{
     lifecycle::{
         check::Stage,
         creation::{forgotten, unfinished, warn_about_resumption},
-        dead_host::Impact,
+        diagnosis::Diagnosis,
         machine_change::MachineChange,
     },
     name::{Name, NodeKey},
@@ -74,11 +74,6 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     fn lost(&self, before: &Self, observed: &Observed) -> Vec<NodeKey> {
         let down = self.nodes().keys().filter(|key| observed.host(key).is_none());
         down.filter(|_| !before.differs_from(self)).cloned().collect()
-    }
-
-    /// What it means that the host of this node is unreachable.
-    fn impact(&self, _key: &NodeKey, _observed: &Observed) -> Option<Impact> {
-        None
     }
 
     /// Refuses a run that may destroy the machines of these nodes, if the resource would not
@@ -147,28 +142,32 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         Vec::new()
     }
 
-    /// The sorted differences on the observed hosts, one sentence each.
-    fn drift(&self, observed: &Observed) -> Vec<String>;
+    /// What is wrong on the observed hosts. [`problems::diagnose`] adds what is not specific to the
+    /// resource type.
+    ///
+    /// [`problems::diagnose`]: crate::lifecycle::problems::diagnose
+    fn diagnose(&self, observed: &Observed) -> Diagnosis;
 
     /// What an earlier release did not write on this host, and the repair of its helper does.
     fn upgraded_file(&self, _key: &NodeKey, _host: &HostFacts) -> Option<RenderedFile> {
         None
     }
 
-    /// The drift as problems, and whatever `status` reports that no drift explains.
-    fn rated_drift(&self, observed: &Observed) -> Vec<Problem>;
+    /// The differences on the observed hosts that are specific to the resource type.
+    fn drift(&self, observed: &Observed) -> Vec<String> {
+        self.diagnose(observed).drift()
+    }
 
-    /// The other problems on the observed hosts.
-    fn problems(&self, observed: &Observed) -> Vec<Problem>;
+    /// `ready`, or what is wrong.
+    fn status(&self, observed: &Observed) -> String {
+        self.diagnose(observed).status
+    }
 
     /// The plan's view of some of its problems.
     fn warnings(&self, problems: impl IntoIterator<Item = Problem>) -> Diagnostics {
         let subject = titled::<Self>(self.name().as_str());
         Diagnostics(problems.into_iter().filter_map(|problem| problem.warning(&subject)).collect())
     }
-
-    /// `ready`, or what is wrong.
-    fn status(&self, observed: &Observed) -> String;
 
     /// Whether the observations differ in nothing that a plan or a user would notice.
     fn is_same(&self, now: &Observed, before: &Observed) -> bool;

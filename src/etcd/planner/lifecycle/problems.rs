@@ -1,4 +1,4 @@
-//! The problems of any resource on hosts, for each view (see [`crate::problem`]).
+//! Completes the diagnosis of a resource on hosts (see [`crate::lifecycle::diagnosis`]).
 
 use model::Diagnostics;
 
@@ -7,53 +7,52 @@ use crate::{
     lifecycle::{
         check::Stage,
         clock,
+        diagnosis::Diagnosis,
         on_hosts::{OnHosts, View},
         read_only, timer_helper,
     },
     observation::observed::Observed,
-    problem::{Place, Problem, ProblemKind, sorted},
+    problem::{Problem, ProblemKind, sorted},
 };
 
-fn beyond_drift<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<Problem> {
-    let mut found = desired.problems(observed);
+/// The resource's own diagnosis, with the problems that any resource on hosts can have.
+pub fn diagnose<D: OnHosts>(desired: &D, observed: &Observed) -> Diagnosis {
+    let mut diagnosis = desired.diagnose(observed);
+    let problems = &mut diagnosis.problems;
     for (key, node) in desired.nodes() {
-        found.extend(
-            observed.host(key).into_iter().flat_map(|host| drop_in::problems(&node.host, host)),
-        );
+        if let Some(host) = observed.host(key) {
+            problems.extend(drop_in::problems(&node.host, host));
+        }
     }
     if let Some(period_ms) = &observed.period_ms {
-        found.extend(clock::problems(desired, observed, period_ms));
+        problems.extend(clock::problems(desired, observed, period_ms));
     }
-    found
+    problems.extend(timer_helper::drift(desired, observed));
+    problems.extend(read_only::drift(desired, observed));
+    diagnosis
 }
 
 /// The warnings of a refresh.
 pub(crate) fn warn<D: OnHosts>(view: &View<D>, diagnostics: &mut Diagnostics) {
-    let mut found = beyond_drift(&view.desired, &view.observed);
-    found.retain(|problem| !(view.is_ca_reported && problem.kind == ProblemKind::CaUnreachable));
-    diagnostics.extend(view.desired.warnings(found));
+    let mut problems = diagnose(&view.desired, &view.observed).problems;
+    if view.is_ca_reported {
+        problems.retain(|problem| problem.kind != ProblemKind::CaUnreachable);
+    }
+    diagnostics.extend(view.desired.warnings(problems));
 }
 
-/// The `problems` attribute.
-pub fn attribute<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<String> {
-    let mut found = sorted(beyond_drift(desired, observed));
-    found.retain(|problem| problem.kind.definition().place == Place::Problems);
-    found.into_iter().map(|problem| problem.sentence).collect()
+/// Like [`diagnose`], with the errors that would fail a refresh. The commands report those as
+/// problems.
+pub(crate) fn diagnose_with_errors<D: OnHosts>(desired: &D, observed: &Observed) -> Diagnosis {
+    let mut diagnosis = diagnose(desired, observed);
+    let errors = D::check(Stage::Read, &View::of(desired.clone(), observed.clone())).errors();
+    diagnosis.problems.extend(errors.0.into_iter().map(|error| {
+        Problem::new(ProblemKind::Unmanageable, error.summary).detail(error.cause).hint(error.hint)
+    }));
+    diagnosis
 }
 
 /// Everything that a refresh reports in any way, most severe first.
 pub(crate) fn all<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<Problem> {
-    let mut found = beyond_drift(desired, observed);
-    found.extend(desired.rated_drift(observed));
-    let of_helpers = timer_helper::drift(desired, observed).into_iter();
-    found.extend(
-        of_helpers.map(|sentence| Problem::repairable(ProblemKind::OutdatedHelper, sentence)),
-    );
-    let of_login = read_only::drift(desired, observed).into_iter();
-    found.extend(of_login.map(|sentence| Problem::repairable(ProblemKind::Drift, sentence)));
-    let errors = D::check(Stage::Read, &View::of(desired.clone(), observed.clone())).errors();
-    found.extend(errors.0.into_iter().map(|error| {
-        Problem::new(ProblemKind::Unmanageable, error.summary).detail(error.cause).hint(error.hint)
-    }));
-    sorted(found)
+    sorted(diagnose_with_errors(desired, observed).problems)
 }

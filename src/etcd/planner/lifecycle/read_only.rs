@@ -87,13 +87,16 @@ pub fn check(config: &Common) -> Diagnostics {
     Diagnostics(error.into_iter().collect())
 }
 
-pub(super) fn drift<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<String> {
-    let mut sentences = Vec::new();
+pub(super) fn drift<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<Problem> {
+    let mut problems = Vec::new();
     for key in observed.hosts.keys() {
         let faults = observed.host(key).into_iter().flat_map(|host| &host.read_only_login.faults);
-        sentences.extend(faults.map(|fault| format!("{}: {fault}", desired.label(key))));
+        for fault in faults {
+            let sentence = format!("{}: {fault}", desired.label(key));
+            problems.push(Problem::drift(ProblemKind::Drift, sentence));
+        }
     }
-    sentences
+    problems
 }
 
 /// The announced step. It comes after all others.

@@ -8,15 +8,13 @@ use crate::{
         item::Item,
         rendered_file::{RenderedFile, sha256},
     },
-    lifecycle::{
-        on_hosts::{OnHosts, View},
-        read_only,
-    },
+    lifecycle::on_hosts::{OnHosts, View},
     name::NodeKey,
     observation::{
         facts::{Fact, HostFacts, Installation},
         observed::Observed,
     },
+    problem::{Problem, ProblemKind},
 };
 
 /// Raise it only for a safety repair that the changelog names. Every resource then plans one step.
@@ -81,17 +79,15 @@ impl Repair {
     }
 }
 
-/// The resource's own drift, and that of its helpers and its read-only login.
-pub fn all_drift<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<String> {
-    [desired.drift(observed), drift(desired, observed), read_only::drift(desired, observed)]
-        .concat()
-}
-
-pub(super) fn drift<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<String> {
-    let sentences = |Repair { node, reasons, .. }| {
-        reasons.into_iter().map(move |reason| format!("{}: {reason}", desired.label(&node)))
-    };
-    Repair::all(desired, observed).into_iter().flat_map(sentences).collect()
+pub(super) fn drift<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for Repair { node, reasons, .. } in Repair::all(desired, observed) {
+        for reason in reasons {
+            let sentence = format!("{}: {reason}", desired.label(&node));
+            problems.push(Problem::drift(ProblemKind::OutdatedHelper, sentence));
+        }
+    }
+    problems
 }
 
 /// The announced step. It comes before all others.
@@ -137,7 +133,7 @@ mod tests {
     #[test]
     fn an_old_helper_is_drift_with_one_step_that_disrupts_nothing() {
         let view = upgraded(|_| {});
-        assert_eq!(all_drift(&view.desired, &view.observed).len(), 2);
+        assert_eq!(drift(&view.desired, &view.observed).len(), 2);
         assert!(is_only_step(&view));
         let plan = Update::assess_view(view);
         let step = "update etcd-node for the timers on nodes 1, 3; nothing restarts";

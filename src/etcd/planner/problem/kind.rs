@@ -172,7 +172,7 @@ kinds! {
         "Add the name to DNS, or to /etc/hosts on those hosts.",
         NoRule("Established connections keep working, so no metric changes.");
     ClockSkew(Warning, Problems):
-        "A clock is wrong",
+        "A clock differs from the controller's by 30 seconds or more",
         "Run `timedatectl` on that host and check the time on this machine. Synchronize the \
          clock that is wrong, for example with chrony.",
         NoRule("Use `node_timex_sync_status` of `node_exporter`.");
@@ -263,6 +263,10 @@ kinds! {
         "A disk is slow",
         "Move other workloads off the disk, or move the data.",
         Rules(&["EtcdDiskIsSlow"]);
+    ClocksDiffer(Warning, Doctor):
+        "The members' clocks differ by more than 2 seconds",
+        "Synchronize the clocks, for example with chrony.",
+        NoRule("Use `node_timex_offset_seconds` of `node_exporter`.");
     VulnerableVersion(Warning, Doctor):
         "The etcd version has known vulnerabilities",
         "Upgrade.",

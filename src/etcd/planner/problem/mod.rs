@@ -32,6 +32,9 @@ pub struct Problem {
     pub kind: ProblemKind,
     #[serde(skip)]
     pub action: Option<Action>,
+    /// Its entry in the `drift` attribute, if it is drift.
+    #[serde(skip)]
+    drift: Option<String>,
     #[serde(skip)]
     wording: Wording,
 }
@@ -72,12 +75,22 @@ impl Problem {
     pub fn new(kind: ProblemKind, sentence: impl AsRef<str>) -> Self {
         let health = kind.definition().health;
         let sentence = printable(sentence.as_ref());
-        Self { health, sentence, kind, action: None, wording: Wording::default() }
+        Self { health, sentence, kind, action: None, drift: None, wording: Wording::default() }
     }
 
     /// A problem that an apply repairs.
     pub fn repairable(kind: ProblemKind, sentence: impl AsRef<str>) -> Self {
         Self::new(kind, sentence).action(Action::PlanAndApply)
+    }
+
+    /// A difference from the configuration, which the `drift` attribute lists.
+    pub(crate) fn drift(kind: ProblemKind, sentence: String) -> Self {
+        let problem = Self::repairable(kind, &sentence);
+        Self { drift: Some(sentence), ..problem }
+    }
+
+    pub(crate) fn drift_sentence(&self) -> Option<&str> {
+        self.drift.as_deref()
     }
 
     /// Adds the cause or the consequence, which makes it a warning in the plan. Without one, the
@@ -133,7 +146,9 @@ impl Problem {
 
     /// The lines that `doctor` prints between the sentence and the action.
     pub fn advice(&self) -> Vec<String> {
-        let detail = self.wording.detail.as_deref().filter(|_| self.wording.summary.is_none());
+        // A problem with its own summary has the detail in its sentence.
+        let has_summary = self.wording.summary.is_some();
+        let detail = if has_summary { None } else { self.wording.detail.as_deref() };
         let remedy = self.action.is_none().then(|| self.remedy());
         detail.into_iter().chain(remedy).flat_map(str::lines).map(printable).collect()
     }

@@ -42,6 +42,7 @@ use runtime::{
 use tf_plugin::provider::Change;
 
 pub(crate) use abandoned::{has_left, is_abandoned, is_being_created, remove_unfinished};
+pub(crate) use observe::{old_member_requests, store_old_members};
 
 use crate::{
     config::issuer_handle,

@@ -5,6 +5,7 @@ mod access;
 mod batch;
 mod data_source;
 mod dependent;
+mod migration;
 mod recovery;
 mod resource;
 mod state_file;

@@ -27,7 +27,7 @@ use planner::{
 use super::{
     access::{HostAccess, HostResults, Unobserved},
     batch::{self, Part},
-    dependent, recovery,
+    dependent, migration, recovery,
     resource::{Depth, Desired, Resource, Scope},
 };
 use crate::{clock::now_ms, recorded::Recorded, remote::facts};
@@ -67,7 +67,14 @@ impl Survey {
             }
         }
         resources.extend(additional_resources(scope, &ledgers));
-        let (mut observed, unknown) = observe(access, &resources, &ledgers, depth).await;
+        let (mut observed, mut unknown) = observe(access, &resources, &ledgers, depth).await;
+        let mut migrations = Vec::new();
+        for (resource, observed) in resources.iter().zip(&mut observed) {
+            migrations.push(migration::add_old_members(access, &ledgers, resource, observed));
+        }
+        for (index, problem) in join_all(migrations).await.into_iter().enumerate() {
+            unknown.extend(problem.map(|problem| (index, problem)));
+        }
         if !scope.is_stale {
             for (resource, observed) in scope.resources.iter().zip(&mut observed) {
                 resource.login.compare(&mut observed.hosts);

@@ -40,7 +40,6 @@ use planner::{
         leave::{self, AsOf},
         on_hosts::{OnHosts, View, titled},
         problems,
-        timer_helper::all_drift,
     },
     name::NodeKey,
     observation::{facts::Fact, observed::Observed},
@@ -379,10 +378,9 @@ fn record<K: ResourceType>(
     by: Observer,
 ) {
     K::set_observed(state, desired, observed, by);
-    let drift = all_drift(desired, observed);
-    let status = desired.status(observed);
-    report(&mut state.common_mut().reports, &drift, &status);
-    let problems = problems::attribute(desired, observed);
+    let diagnosis = problems::diagnose(desired, observed);
+    report(&mut state.common_mut().reports, &diagnosis.drift(), &diagnosis.status);
+    let problems = diagnosis.problems_attribute();
     state.common_mut().problems =
         problems.iter().map(|sentence| host::sanitize(sentence)).collect();
 }

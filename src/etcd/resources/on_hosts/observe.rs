@@ -115,7 +115,7 @@ pub(crate) fn warn_unobserved<D: OnHosts>(
         let error = failures.iter().find(|error| error.key() == Some(key));
         let host = target.host.as_str();
         let Some(error) = error.filter(|error| !error.is_unreachable()) else {
-            let impact = view.desired.impact(key, &view.observed);
+            let impact = view.desired.diagnose(&view.observed).impacts.remove(key);
             let warning =
                 lock_ignoring_poison(&hosts.context().dead_hosts).warn(&what, host, why, impact);
             let hint = error.map(|error| sentence(&error.hint())).unwrap_or_default();

@@ -67,7 +67,7 @@ fn is_starting(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     state.unit(key).is_some_and(|unit| unit.is_up() && !unit.is_active())
 }
 
-pub(crate) fn impact(state: &ClusterState<'_>) -> Impact {
+pub(super) fn impact(state: &ClusterState<'_>) -> Impact {
     let name = &state.desired.name;
     let voters = state.voters();
     let healthy = voters.healthy();
@@ -147,6 +147,18 @@ pub(super) fn hung_member(state: &ClusterState<'_>, key: &NodeKey) -> Option<Pro
                  `systemctl restart {unit}` there."
         ))
     })
+}
+
+/// They vote during a migration by joining. Without a quorum, that problem names them.
+pub(super) fn unhealthy_old_members(state: &ClusterState<'_>) -> Vec<Problem> {
+    if unavailable(state).is_some() {
+        return Vec::new();
+    }
+    let problem = |sentence| {
+        Problem::new(ProblemKind::MemberUnhealthy, sentence)
+            .hint("It still counts toward quorum, and no apply starts it. Start it on its host.")
+    };
+    old_cluster::unhealthy(state).into_iter().map(problem).collect()
 }
 
 /// Entries of the member list that belong to no node.

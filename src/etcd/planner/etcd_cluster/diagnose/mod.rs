@@ -1,4 +1,4 @@
-//! The problems of a cluster (see [`crate::problem`]).
+//! The diagnosis of a cluster (see [`crate::lifecycle::diagnosis`]).
 
 mod availability;
 mod data;
@@ -11,17 +11,28 @@ use crate::{
             access::password_only,
             hosts::{drained, loopback},
         },
-        state::{cluster::ClusterState, network::resolution, permission, status::why_not_healthy},
+        state::{
+            cluster::ClusterState,
+            network::resolution,
+            permission,
+            status::{status, why_not_healthy},
+        },
         takeover,
     },
+    lifecycle::diagnosis::Diagnosis,
     name::NodeKey,
     problem::{Action, Problem, ProblemKind},
 };
 
-pub(super) use availability::impact;
+pub(super) fn diagnose(state: &ClusterState<'_>) -> Diagnosis {
+    let mut problems = other_than_drift(state);
+    problems.extend(drift_and_unhealthy_members(state));
+    let unreachable = state.nodes().filter(|key| state.host(key).is_none());
+    let impacts = unreachable.map(|key| (key.clone(), availability::impact(state))).collect();
+    Diagnosis { impacts, ..Diagnosis::new(problems, status(state)) }
+}
 
-/// The problems other than drift.
-pub(super) fn find(state: &ClusterState<'_>) -> Vec<Problem> {
+fn other_than_drift(state: &ClusterState<'_>) -> Vec<Problem> {
     let mut found = password_only::problems(state);
     found.extend(availability::of_cluster(state));
     found.extend(data::alarms(state));
@@ -30,6 +41,7 @@ pub(super) fn find(state: &ClusterState<'_>) -> Vec<Problem> {
     found.extend(resolution::problem(state));
     found.extend(hosts::unreachable_ca(state));
     found.extend(availability::unmanaged_members(state));
+    found.extend(availability::unhealthy_old_members(state));
     found.extend(drained::problems(state));
     for key in state.nodes() {
         found.extend(availability::hung_member(state, key));
@@ -42,30 +54,38 @@ pub(super) fn find(state: &ClusterState<'_>) -> Vec<Problem> {
 }
 
 /// The drift, and unhealthy members that no drift explains.
-pub(super) fn rated_drift(state: &ClusterState<'_>) -> Vec<Problem> {
-    let rated = |kind, key: Option<&NodeKey>, sentence: &str| {
-        let problem = Problem::repairable(kind, sentence);
-        match key {
-            _ if kind == ProblemKind::SplitBrain => problem.without_remedy(),
-            // An apply would fail on the drain's lock.
-            Some(key) if state.is_drained(key) => problem.without_remedy(),
-            Some(key) if state.host(key).is_none() => {
-                problem.action(Action::CheckSsh(state.desired.nodes[key].host.clone()))
-            }
-            _ => problem,
-        }
-    };
+fn drift_and_unhealthy_members(state: &ClusterState<'_>) -> Vec<Problem> {
     let drift = drift_entries(state);
-    let unexplained = state.nodes().filter(|key| {
-        !state.is_healthy(key) && drift.iter().all(|entry| entry.node.as_ref() != Some(key))
-    });
-    let members = unexplained.map(|key| {
+    let mut problems = Vec::new();
+    for key in state.nodes() {
+        let has_drift = drift.iter().any(|entry| entry.node.as_ref() == Some(key));
+        if state.is_healthy(key) || has_drift {
+            continue;
+        }
+        let is_port_taken = state.port_holder(key).is_some();
         let kind =
-            state.port_holder(key).map_or(ProblemKind::MemberUnhealthy, |_| ProblemKind::PortTaken);
-        rated(kind, Some(key), &why_not_healthy(state, key))
-    });
-    let entries = drift.iter().map(|entry| rated(entry.kind, entry.node.as_ref(), &entry.sentence));
-    members.chain(entries).collect()
+            if is_port_taken { ProblemKind::PortTaken } else { ProblemKind::MemberUnhealthy };
+        let problem = Problem::repairable(kind, why_not_healthy(state, key));
+        problems.push(with_remedy(state, Some(key), problem));
+    }
+    for entry in drift {
+        let problem = Problem::drift(entry.kind, entry.sentence);
+        problems.push(with_remedy(state, entry.node.as_ref(), problem));
+    }
+    problems
+}
+
+/// Withdraws the advice to apply where an apply cannot repair the problem yet.
+fn with_remedy(state: &ClusterState<'_>, node: Option<&NodeKey>, problem: Problem) -> Problem {
+    match node {
+        _ if problem.kind == ProblemKind::SplitBrain => problem.without_remedy(),
+        // An apply would fail on the drain's lock.
+        Some(key) if state.is_drained(key) => problem.without_remedy(),
+        Some(key) if state.host(key).is_none() => {
+            problem.action(Action::CheckSsh(state.desired.nodes[key].host.clone()))
+        }
+        _ => problem,
+    }
 }
 
 #[cfg(test)]

@@ -185,7 +185,9 @@ fn expect_in_every_view(words: &str, change: impl Fn(&mut Observed)) {
     let desired = desired(3);
     let mut facts = observed(&desired);
     change(&mut facts);
-    let [sentence] = &problems::attribute(&desired, &facts)[..] else { panic!("one problem") };
+    let [sentence] = &problems::diagnose(&desired, &facts).problems_attribute()[..] else {
+        panic!("one problem")
+    };
     assert!(sentence.contains(words), "{sentence}");
     assert!(warned(&desired, &facts).contains(sentence));
     assert_eq!(problems::all(&desired, &facts)[0].sentence, *sentence);

@@ -13,6 +13,7 @@ use crate::{
         },
     },
     host::drop_in,
+    lifecycle::diagnosis::READY,
     name::NodeKey,
     observation::facts::{EtcdFact, Fact},
 };
@@ -45,7 +46,7 @@ pub(crate) fn status(state: &ClusterState<'_>) -> String {
         )
         .collect();
     if reasons.is_empty() {
-        return "ready".to_owned();
+        return READY.to_owned();
     }
     format!("{} of {} members healthy; {}", healthy.len(), desired.nodes.len(), reasons.join("; "))
 }

@@ -27,6 +27,7 @@ use runtime::diagnostics::HostError;
 use tokio::time::{Instant, sleep};
 
 pub(super) use old_members::{add_old_members, old_member};
+pub(crate) use old_members::{old_member_requests, store_old_members};
 
 use crate::remote::{
     copies::{self, Buckets},

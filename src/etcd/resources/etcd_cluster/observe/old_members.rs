@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use host::proto::{EtcdQuery, ObserveRequest};
+use host::proto::{EtcdQuery, ObserveRequest, ObserveResponse};
 use planner::{
     etcd_cluster::{ClusterState, Desired, Observed, Role, may_have_old_members},
     name::NodeKey,
@@ -22,34 +22,52 @@ pub(crate) fn old_member(desired: &Desired, key: &NodeKey, endpoint: String) -> 
     EtcdQuery { server_name: String::new(), ..remote_member(desired, key, endpoint) }
 }
 
-/// Queries the old members from every observed host, unless they are known to have left.
+/// The request for the old members from every observed host, unless they are known to have left.
+pub(crate) fn old_member_requests<'a>(
+    desired: &'a Desired,
+    observed: &Observed,
+) -> Vec<(&'a NodeKey, ObserveRequest)> {
+    if !may_have_old_members(&ClusterState::new(desired, observed)) {
+        return Vec::new();
+    }
+    let request = |key| {
+        let endpoints = desired.migration.endpoints.iter();
+        let etcd = endpoints.map(|endpoint| old_member(desired, key, endpoint.clone())).collect();
+        (key, ObserveRequest { etcd, ..ObserveRequest::default() })
+    };
+    desired.nodes.keys().filter(|key| observed.host(key).is_some()).map(request).collect()
+}
+
+/// Adds the response to one of [`old_member_requests`] to the facts of its host.
+pub(crate) fn store_old_members(
+    desired: &Desired,
+    observed: &mut Observed,
+    key: &NodeKey,
+    response: ObserveResponse,
+) {
+    if let Some(Fact::Known(host)) = observed.hosts.get_mut(key) {
+        let endpoints = desired.migration.endpoints.iter().cloned();
+        host.old_members = endpoints.zip(response.etcd.into_iter().map(facts::etcd)).collect();
+    }
+}
+
 pub(crate) async fn add_old_members(
     hosts: &Hosts,
     desired: &Desired,
     observed: &mut Observed,
     limit: Duration,
 ) {
-    if !may_have_old_members(&ClusterState::new(desired, observed)) {
+    let requests = old_member_requests(desired, observed);
+    if requests.is_empty() {
         return;
     }
-    let keys = desired.nodes.keys();
-    let keys: Vec<&NodeKey> = keys.filter(|key| observed.host(key).is_some()).collect();
-    let queries = keys.into_iter().map(|key| async move {
-        let endpoints = desired.migration.endpoints.iter();
-        let request = ObserveRequest {
-            etcd: endpoints.map(|endpoint| old_member(desired, key, endpoint.clone())).collect(),
-            ..ObserveRequest::default()
-        };
-        let response = tokio::time::timeout(limit, hosts.observe(key, request)).await;
-        (key, response)
+    let calls = requests.into_iter().map(|(key, request)| async move {
+        (key, tokio::time::timeout(limit, hosts.observe(key, request)).await)
     });
-    let queries: Vec<_> = queries.collect();
-    for (key, response) in join_all(queries).await {
-        if let (Ok(Ok(response)), Some(Fact::Known(host))) = (response, observed.hosts.get_mut(key))
-        {
-            let endpoints = desired.migration.endpoints.iter().cloned();
-            let responses = response.etcd.into_iter().map(facts::etcd);
-            host.old_members = endpoints.zip(responses).collect();
+    let calls: Vec<_> = calls.collect();
+    for (key, response) in join_all(calls).await {
+        if let Ok(Ok(response)) = response {
+            store_old_members(desired, observed, key, response);
         }
     }
     if !observed.bootstrapped() && !desired.migration.is_plaintext() {

@@ -161,6 +161,22 @@ fn a_tls_fault_names_its_side_and_a_route() {
 }
 
 #[test]
+fn the_fault_tolerance_in_the_status_counts_the_old_members() {
+    let mut observed = joined();
+    let status = |observed: &Observed| crate::etcd_status::Cluster::new(&joining(), observed, &[]);
+    assert_eq!(status(&observed).tolerated_failures, 2);
+    assert_eq!(status(&observed).problems, []);
+
+    stop_old(&mut observed, OLD[0]);
+    stop_old(&mut observed, OLD[1]);
+    let degraded = status(&observed);
+    assert_eq!(degraded.tolerated_failures, 0);
+    let sentences: Vec<_> = degraded.problems.iter().map(|problem| &problem.sentence).collect();
+    assert_eq!(sentences.len(), 2, "{sentences:?}");
+    assert!(sentences.iter().all(|sentence| joining().status(&observed).contains(*sentence)));
+}
+
+#[test]
 fn quorum_is_lost_only_if_neither_side_serves() {
     let mut observed = prepared(true);
     assert!(!has_lost_quorum(&ClusterState::new(&joining(), &observed)));
