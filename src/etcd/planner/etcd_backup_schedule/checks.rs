@@ -2,7 +2,7 @@
 
 use model::Diagnostics;
 
-use super::observed_paths;
+use super::queries;
 use super::{
     config::Config, desired::Desired, diagnose::ineffective_retention, install::time_zones,
     time_zone,
@@ -48,7 +48,7 @@ const CHECKS: [Check<View>; 11] = [
 pub fn needs_other_paths(view: &View) -> bool {
     let desired = &view.desired;
     view.before.as_ref().is_some_and(|before| {
-        desired.nodes.keys().any(|key| observed_paths(before, key) != observed_paths(desired, key))
+        desired.nodes.keys().any(|key| queries(before, key) != queries(desired, key))
     })
 }
 

@@ -1,10 +1,8 @@
 //! Differences between a host and the configuration, each with the step that repairs it.
 
-use formats::metrics::schedule_file;
-
 use super::{
     desired::Desired,
-    install::{files, job, rehearsal_days, timers},
+    install::{Part, job, layout, rehearsal_days, timers},
     manifest::Manifest,
     schedule::interval_s,
     secrets::{SecretsUpdate, has_new_key_id},
@@ -13,12 +11,12 @@ use super::{
 };
 use crate::{
     backup::{
-        DIRECTORIES, RECORD_FORMAT, Record,
+        RECORD_FORMAT, Record,
         delta::{PROGRESS_FORMAT, Progress, progress_file},
-        record_file, secrets_file,
+        record_file,
     },
-    host::{managed::Managed, permissions::PUBLIC},
-    lifecycle::finding::{self, Cause, Finding},
+    host::layout::{Cause, Layout},
+    lifecycle::finding::{self, Finding},
     name::NodeKey,
     observation::{facts::HostFacts, observed::Observed},
     timestamp::rfc3339,
@@ -40,19 +38,25 @@ pub(super) fn findings(
     host: &HostFacts,
 ) -> Vec<Finding<Step>> {
     let node = || key.clone();
-    let (units, idle): (Vec<_>, Vec<_>) =
-        timers(desired, key).into_iter().partition(|_| desired.is_enabled);
-    let mut causes = finding::of_files(host, &[], &files(desired, key), &units);
+    let layout = layout(desired, key);
+    let mut causes = layout.differences(Part::Job, host);
+    let (units, idle) = if desired.is_enabled {
+        (timers(desired, key), Vec::new())
+    } else {
+        (Vec::new(), timers(desired, key))
+    };
+    causes.extend(finding::of_timers(host, &units));
     if host.owner.is_none() {
         causes.push(Cause::Pending);
     }
-    // systemd cannot start the service without the directory. A newly configured directory has not
-    // been observed yet.
-    if let Some(path) = &desired.directory
-        && causes.is_empty()
-        && !host.files.contains_key(path)
-    {
-        causes.push(Cause::Drift(format!("{path} is missing")));
+    if let Some(path) = &desired.directory {
+        if host.files.contains_key(path) {
+            causes.extend(layout.differences(Part::Backups, host));
+        } else if causes.is_empty() {
+            // systemd cannot start the service without the directory. If the job is outdated, the
+            // directory may be a new one, which has not been observed yet.
+            causes.push(Cause::Drift(format!("{path} is missing")));
+        }
     }
     for timer in idle {
         if host.units.get(&timer).is_some_and(|unit| unit.is_up() || unit.is_enabled()) {
@@ -60,15 +64,8 @@ pub(super) fn findings(
         }
     }
     let update = SecretsUpdate::of(desired, observed, key, host);
-    causes.extend(secrets(desired, host, &update));
-    // Backups are encrypted, so others may list them.
-    let of_backups = desired.directory.iter().filter(|path| host.files.contains_key(*path));
-    let directories = DIRECTORIES.into_iter().chain(of_backups.map(|path| (path.as_str(), PUBLIC)));
-    let directories =
-        directories.map(|(path, mode)| Managed::of_root(path, mode).or_stricter(0o300));
-    let metrics = schedule_file(&desired.name);
-    let others = directories.chain([Managed::of_root(&metrics, 0o644).or_stricter(0)]);
-    causes.extend(others.filter_map(|path| path.drift_if_created(host)).map(Cause::Drift));
+    causes.extend(secrets(desired, &layout, host, &update));
+    causes.extend(layout.differences(Part::Support, host));
     let verifies_secrets =
         desired.is_enabled && !causes.is_empty() && !update.unverified.secrets.is_empty();
     let install = Step::Install { node: node(), secrets: update };
@@ -97,11 +94,15 @@ pub(super) fn findings(
 }
 
 /// Compares the secrets on a host with the configured version and access key IDs.
-fn secrets(desired: &Desired, host: &HostFacts, update: &SecretsUpdate) -> Option<Cause> {
-    let path = secrets_file(&desired.name);
+fn secrets(
+    desired: &Desired,
+    layout: &Layout<Part>,
+    host: &HostFacts,
+    update: &SecretsUpdate,
+) -> Option<Cause> {
     let is_installed = desired.secrets_version.is_some() && host.owner.is_some();
-    if is_installed && let Some(drift) = Managed::of_root(&path, 0o400).or_stricter(0).drift(host) {
-        return Some(Cause::Drift(drift));
+    if is_installed && let Some(drift) = layout.differences(Part::Secrets, host).pop() {
+        return Some(drift);
     }
     if desired.is_enabled && !Manifest::unverified_on(host).is_empty() {
         return Some(Cause::Drift("no backup has verified the secrets of this host".to_owned()));
@@ -153,7 +154,10 @@ fn backup(
 
 /// Why this host must run a restore test now: the last one failed or is too old.
 fn rehearsal(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Cause> {
-    let days = rehearsal_days(desired, key).filter(|_| desired.is_enabled)?;
+    if !desired.is_enabled {
+        return None;
+    }
+    let days = rehearsal_days(desired, key)?;
     let record = record(desired, host).unwrap_or_default();
     if !record.rehearsal_error.is_empty() {
         return Some(Cause::Drift(format!(
@@ -196,8 +200,8 @@ fn progress(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Progre
 
 /// The newest recovery point that any host knows, if the schedule saves deltas.
 pub fn recovery_point(desired: &Desired, observed: &Observed) -> Option<Progress> {
-    let keys = desired.nodes.keys().filter(|_| desired.deltas.is_some());
-    let known = keys.filter_map(|key| progress(desired, key, observed.host(key)?));
+    desired.deltas?;
+    let known = desired.nodes.keys().filter_map(|key| progress(desired, key, observed.host(key)?));
     known.max_by_key(|progress| progress.at_ms)
 }
 
@@ -205,7 +209,10 @@ pub fn recovery_point(desired: &Desired, observed: &Observed) -> Option<Progress
 /// current settings, or no host has saved one recently.
 fn delta(desired: &Desired, observed: &Observed, key: &NodeKey, host: &HostFacts) -> Option<Cause> {
     let is_first = desired.nodes.keys().next() == Some(key);
-    let deltas = desired.deltas.filter(|_| desired.is_enabled && is_first)?;
+    if !(desired.is_enabled && is_first) {
+        return None;
+    }
+    let deltas = desired.deltas?;
     let Some(own) = progress(desired, key, host) else {
         return Some(Cause::Pending);
     };

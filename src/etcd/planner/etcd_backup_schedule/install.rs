@@ -1,4 +1,4 @@
-//! The files and units of a backup schedule.
+//! What a backup schedule keeps on a host (see [`crate::host::layout`]).
 
 use formats::metrics::{Gauges, schedule_file};
 use model::Path;
@@ -19,9 +19,12 @@ use crate::{
     etcd_cluster::{names::HOME, server_name},
     host::{
         item::Item,
+        layout::{Entry, Layout, Query, Rule},
         paths::parents,
+        permissions::PUBLIC,
         rendered_file::{RenderedFile, unit_path},
     },
+    lifecycle::on_hosts::OnHosts as _,
     name::{Name, NodeKey},
     pki::renewal::{TIMER_HELPER, sandbox},
 };
@@ -226,21 +229,62 @@ fn timer_file(desired: &Desired, Task { description, .. }: Task, calendar: &str)
     )
 }
 
-/// Everything to install other than the secrets, in order.
+/// The parts of a schedule's layout. One step installs all of them, and nothing restarts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Part {
+    /// The job file and the units.
+    Job,
+    /// What the job's runs need, and what describes them.
+    Support,
+    /// The configured directory for backups.
+    Backups,
+    Secrets,
+}
+
+pub(super) fn layout(desired: &Desired, key: &NodeKey) -> Layout<Part> {
+    let name = &desired.name;
+    let mut layout = Layout::new(desired.owner());
+    layout.add(Part::Job, files(desired, key).into_iter().map(read_by_root));
+    // The job file changes with them.
+    let obsolete_units = unwanted(desired, key).into_iter();
+    layout.add(Part::Job, obsolete_units.map(|path| Entry::absent(path).unobserved()));
+    layout.add(Part::Job, [Entry::timer_helper()]);
+
+    let directory = |path: &str, mode| {
+        Entry::shared_directory(path, mode).rule(Rule::IntactIfCreated).or_stricter(0o300)
+    };
+    layout.add(Part::Support, DIRECTORIES.map(|(path, mode)| directory(path, mode)));
+    layout.read([record_file(name)]);
+    let secrets = Entry::at(secrets_file(name)).rule(Rule::Intact).mode(0o400).or_stricter(0);
+    layout.add(Part::Secrets, [secrets]);
+    layout
+        .add(Part::Support, [read_by_root(schedule_metrics(desired)).rule(Rule::IntactIfCreated)]);
+    layout.read(desired.deltas.map(|_| progress_file(name)));
+
+    if let Some(path) = &desired.directory {
+        layout.observe(parents(path));
+        // Backups are encrypted, so an operator may let others list them.
+        layout.add(Part::Backups, [directory(path, 0o700).mode(PUBLIC)]);
+    }
+    for (_, zone) in time_zones(desired, key) {
+        layout.observe(time_zone::observed_paths(&zone));
+    }
+    layout
+}
+
+/// Only root reads such a file, so any stricter mode is accepted.
+fn read_by_root(file: RenderedFile) -> Entry {
+    Entry::file(file).or_stricter(0)
+}
+
+/// Everything to install other than the secrets.
 pub fn installed(desired: &Desired, key: &NodeKey) -> Vec<Item> {
-    let directories = DIRECTORIES.map(|(path, mode)| (path.to_owned(), mode)).into_iter();
-    // Backups are kept when the schedule is destroyed.
-    let of_backups = desired.directory.iter().map(|path| (path.clone(), 0o700));
-    let directories = directories.chain(of_backups);
-    let mut items: Vec<Item> =
-        directories.map(|(path, mode)| Item::SharedDirectory { path, mode }).collect();
-    items.push(Item::TimerHelper);
-    // Remove these before writing the job. If the apply is interrupted, the outdated job makes the
-    // next plan repeat this step.
-    items.extend(unwanted(desired, key).into_iter().map(Item::Absent));
-    items.extend(files(desired, key).into_iter().map(Item::File));
-    items.extend([Item::File(schedule_metrics(desired)), Item::Reload]);
-    items
+    layout(desired, key).items(&[Part::Job, Part::Support, Part::Backups])
+}
+
+/// The paths to observe on a host.
+pub fn queries(desired: &Desired, key: &NodeKey) -> Vec<Query> {
+    layout(desired, key).queries()
 }
 
 /// The interval by which alerts judge the age of backups. It is not among the [`files`], because
@@ -264,24 +308,4 @@ pub(super) fn schedule_metrics(desired: &Desired) -> RenderedFile {
         if desired.is_enabled { interval_s(&desired.calendar) } else { 0 },
     );
     RenderedFile::public(schedule_file(&desired.name), gauges.to_string())
-}
-
-/// The paths to observe on a host.
-pub fn observed_paths(desired: &Desired, key: &NodeKey) -> Vec<String> {
-    let mut paths: Vec<String> = files(desired, key).into_iter().map(|file| file.path).collect();
-    paths.extend(DIRECTORIES.map(|(path, _)| path.to_owned()));
-    paths.extend([
-        record_file(&desired.name),
-        secrets_file(&desired.name),
-        schedule_file(&desired.name),
-    ]);
-    paths.extend(desired.deltas.map(|_| progress_file(&desired.name)));
-    if let Some(directory) = &desired.directory {
-        paths.extend(parents(directory).map(str::to_owned));
-        paths.push(directory.clone());
-    }
-    for (_, zone) in time_zones(desired, key) {
-        paths.extend(time_zone::observed_paths(&zone));
-    }
-    paths
 }

@@ -33,7 +33,7 @@ pub use desired::{Cluster, Desired, Member, ca_subject};
 pub(crate) use diagnose::missing_backup;
 pub(crate) use findings::newest_record;
 pub use findings::{newest, recovery_point};
-pub use install::{delta_service, installed, observed_paths, once, service, timers};
+pub use install::{delta_service, installed, once, queries, service, timers};
 pub use manifest::Manifest;
 pub use needs::Needs;
 pub use plan::plan;

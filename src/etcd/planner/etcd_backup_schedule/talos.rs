@@ -6,8 +6,10 @@ use model::Diagnostics;
 use super::{config::Config, desired::Desired};
 use crate::{
     config::common::Common,
-    host::rendered_file::RenderedFile,
-    lifecycle::finding::{self, Cause},
+    host::{
+        layout::{Cause, Entry},
+        rendered_file::RenderedFile,
+    },
     observation::facts::HostFacts,
     timestamp::rfc3339,
 };
@@ -56,7 +58,8 @@ pub(super) fn root_file(desired: &Desired) -> Option<RenderedFile> {
 
 /// Why the host needs a new certificate.
 pub(super) fn certificate(desired: &Desired, host: &HostFacts) -> Option<Cause> {
-    if !finding::of_files(host, &[], &[root_file(desired)?], &[]).is_empty() {
+    let root = Entry::file(root_file(desired)?).or_stricter(0);
+    if host.timer_helper == Some(false) || root.difference(host, "").is_some() {
         return Some(Cause::Pending);
     }
     let path = credentials(&desired.name).certificate_file;

@@ -7,16 +7,17 @@
 
 use super::{
     desired::Desired,
-    install::{DIRECTORIES, files, path_unit, subject, units, unwanted},
+    install::{layout, path_unit, subject, units},
     step::{Manifest, Step},
 };
 use crate::{
     etcd_cluster::{CERTIFICATE_MODE, split_sans},
     host::{
+        layout::Cause,
         managed::Managed,
         rendered_file::{sha256, unit_path},
     },
-    lifecycle::finding::{self, Cause, Finding},
+    lifecycle::finding::{self, Finding},
     name::NodeKey,
     observation::facts::{CertificateFact, FileFact, HostFacts, UnitFact},
     pki::renewal::{has_other_lifetime, is_late},
@@ -29,30 +30,20 @@ pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Ve
     let certificate = certificate(desired, host);
     let is_resumed = has_stopped_path_unit(desired, host);
     let is_due = roots.is_some() || certificate.is_some() || is_resumed;
-    let reloaded = desired.reload_unit.clone().filter(|_| is_due);
+    let reloaded = if is_due { desired.reload_unit.clone() } else { None };
     let mut install = |cause: Cause| {
         let step = Step::Install { node: node.clone(), precedes_reload: reloaded.is_some() };
         found.push(Finding { cause, step });
     };
-    let has_unwanted = unwanted(desired).iter().any(|path| host.files.contains_key(path));
-    if !is_recorded(desired, host) || has_unwanted || desired.issuer.has_moved(host) {
+    if !is_recorded(desired, host) || desired.issuer.has_moved(host) {
         install(Cause::Pending);
     }
     // The reload starts a path unit that is merely stopped.
     let mut units = units(desired);
     let path_unit = path_unit(desired);
     units.retain(|name| !(is_resumed && *name == path_unit && host.units[name].is_enabled()));
-    for cause in finding::of_files(host, &DIRECTORIES, &files(desired), &units) {
-        install(cause);
-    }
-    let readable = if desired.user == "root" { 0 } else { 0o004 };
-    let root = desired.issuer.root_path();
-    let issuer = desired.issuer.file_path();
-    for (path, needed) in [(&root, 0), (&issuer, 0), (&desired.ca_file, readable)] {
-        if let Some(sentence) = Managed::of_root(path, 0o644).or_stricter(needed).drift(host) {
-            install(Cause::Drift(sentence));
-        }
-    }
+    finding::of_timers(host, &units).into_iter().for_each(&mut install);
+    layout(desired, "").differences((), host).into_iter().for_each(&mut install);
     roots.into_iter().for_each(install);
     if let Some(cause) = certificate {
         found.push(Finding { cause, step: Step::Issue { node: node.clone() } });

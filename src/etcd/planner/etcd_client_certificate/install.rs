@@ -1,14 +1,16 @@
-//! The files and units of a client certificate.
+//! What a client certificate keeps on a host (see [`crate::host::layout`]).
 
 use super::{config::DIRECTORY, desired::Desired};
 use crate::{
     etcd_cluster::{Subject, names, split_sans},
     host::{
         item::Item,
+        layout::{Entry, Layout, Query, Rule},
         paths::parents,
         permissions::PUBLIC,
         rendered_file::{RenderedFile, unit_path},
     },
+    lifecycle::on_hosts::OnHosts as _,
     pki::renewal::Renewal,
 };
 
@@ -71,7 +73,7 @@ pub(super) fn files(desired: &Desired) -> Vec<RenderedFile> {
 }
 
 /// Paths of the units that an earlier configuration may have left.
-pub(super) fn unwanted(desired: &Desired) -> Vec<String> {
+fn unwanted(desired: &Desired) -> Vec<String> {
     let mut units = Vec::new();
     if !desired.has_timers {
         units.push(format!("{}.timer", renewal_stem(desired)));
@@ -104,34 +106,37 @@ fn reload(desired: &Desired, unit: &str) -> [RenderedFile; 2] {
     ]
 }
 
-/// Everything to install other than the certificate and key, in order. `root` is the CA's root
-/// certificate.
-pub fn installed(desired: &Desired, root: &str) -> Vec<Item> {
-    let directories =
-        DIRECTORIES.map(|path| Item::SharedDirectory { path: path.to_owned(), mode: PUBLIC });
-    let mut items = directories.to_vec();
-    items.extend(desired.issuer.items(root));
-    items.push(Item::File(RenderedFile::public(
-        desired.ca_file.clone(),
-        desired.trusted_roots.bundle().unwrap_or_else(|| root.to_owned()),
-    )));
-    items.push(Item::TimerHelper);
-    items.extend(files(desired).into_iter().map(Item::File));
-    items.extend(unwanted(desired).into_iter().map(Item::Absent));
-    items.push(Item::Reload);
-    items
+/// Everything on a host. One step installs all of it, except for the certificate and its key.
+/// `root_pem` is the CA's root certificate, which only that step needs.
+pub(super) fn layout(desired: &Desired, root_pem: &str) -> Layout<()> {
+    let mut layout = Layout::new(desired.owner());
+    layout.add((), DIRECTORIES.map(|path| Entry::shared_directory(path, PUBLIC)));
+
+    // Their content depends on the root certificate, so the findings compare fingerprints.
+    let intact = |file, needed_bits| Entry::file(file).rule(Rule::Intact).or_stricter(needed_bits);
+    let [root, issuer] = desired.issuer.files(root_pem);
+    layout.add((), [intact(root, 0), intact(issuer, 0).with_content()]);
+    let roots = desired.trusted_roots.bundle().unwrap_or_else(|| root_pem.to_owned());
+    let readable = if desired.user == "root" { 0 } else { 0o004 };
+    layout.add((), [intact(RenderedFile::public(desired.ca_file.clone(), roots), readable)]);
+    layout.observe([&desired.certificate_file, &desired.key_file]);
+    layout.observe(desired.paths().into_iter().flat_map(|(_, path)| parents(path)));
+
+    layout.add((), [Entry::timer_helper()]);
+    // Only root reads them.
+    layout.add((), files(desired).into_iter().map(|unit| Entry::file(unit).or_stricter(0)));
+    layout.add((), unwanted(desired).into_iter().map(Entry::absent));
+    layout
 }
 
-/// The paths to observe on a host.
-pub fn observed_paths(desired: &Desired) -> Vec<String> {
-    let own = desired.paths().map(|(_, path)| path);
-    let above = own.into_iter().flat_map(parents);
-    let mut paths: Vec<String> =
-        DIRECTORIES.into_iter().chain(own).chain(above).map(str::to_owned).collect();
-    paths.extend([desired.issuer.root_path(), desired.issuer.file_path()]);
-    paths.extend(files(desired).into_iter().map(|file| file.path));
-    paths.extend(unwanted(desired));
-    paths.sort();
-    paths.dedup();
-    paths
+pub fn installed(desired: &Desired, root_pem: &str) -> Vec<Item> {
+    layout(desired, root_pem).items(&[()])
+}
+
+/// The paths to observe on a host, each once.
+pub fn queries(desired: &Desired) -> Vec<Query> {
+    let mut queries = layout(desired, "").queries();
+    queries.sort_by(|one, other| one.path.cmp(&other.path));
+    queries.dedup_by(|one, other| one.path == other.path);
+    queries
 }

@@ -15,6 +15,6 @@ mod step;
 pub use checks::View;
 pub use config::Config;
 pub use desired::{Cluster, Desired};
-pub use install::{installed, observed_paths, path_unit, reload_stem, subject, units};
+pub use install::{installed, path_unit, queries, reload_stem, subject, units};
 pub use plan::{plan, renewing, unannounced_reload};
 pub use step::{Manifest, Step};

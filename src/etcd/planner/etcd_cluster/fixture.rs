@@ -45,6 +45,7 @@ use crate::{
         observed::Observed,
     },
     pki::trusted_roots::Roots,
+    release::{archive::Project, binaries::binary_directories},
     release::{checksums::Archives, version},
 };
 
@@ -173,7 +174,7 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: InitialState) -> HostFacts {
     for (path, mode) in desired.shared_directories() {
         files.insert(path.to_owned(), directory(mode, "root"));
     }
-    for path in names::binary_directories(&desired.version) {
+    for path in binary_directories(Project::Etcd, &desired.version) {
         files.insert(path, directory(0o755, "root"));
     }
     let (link, target) = desired.binary_link();

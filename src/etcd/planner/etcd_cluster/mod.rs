@@ -54,7 +54,6 @@ pub use preflight::View;
 pub use preflight::access::password_only::check_snapshot;
 pub use preflight::access::restored_access::RestoredAccess;
 pub use preflight::backup::{LOCKS, check_backup, scope as scope_of, too_large, too_new};
-pub use preflight::changes::migration::old_data_paths;
 pub use preflight::hosts::registration::{Registered, Registration};
 pub use preflight::new_cluster::disk_restore::plan_disk_restore;
 pub use preflight::new_cluster::leftovers::{Leftover, Reach, leftovers};
@@ -65,9 +64,10 @@ pub use render::files::{InitialState, files, files_to_join, fingerprint};
 pub use render::gateway::GatewayFiles;
 pub use render::install::{
     before_promotion, before_takeover, data, idle_timers, kept_copies, next_disks,
-    ownership_transfer, prepared, remove_borrowed_client, root_links, spare_old_directory,
-    tmpfiles_rule, to_start, tool_links, units, user, written, written_without_restart,
+    ownership_transfer, prepared, queries, remove_borrowed_client, spare_old_directory,
+    tmpfiles_rule, to_start, units, written, written_without_restart,
 };
+pub use render::layout::user;
 pub use render::proxy::written_with_proxy;
 pub use render::restoration::{
     Restoration, Shutdown, backup_in_progress, backup_to_restore, kept_rules, revision_bump,

@@ -3,7 +3,7 @@
 use crate::{
     host::permissions::PUBLIC,
     name::{Name, NodeKey},
-    release::version,
+    release::archive::Project,
     system_user,
 };
 
@@ -74,7 +74,7 @@ pub fn renewal(cluster: &Name, role: &str) -> String {
 
 /// The directory for the binaries of a version.
 pub fn binaries(version: &semver::Version) -> String {
-    format!("/opt/etcd/{version}")
+    Project::Etcd.directory(version)
 }
 
 pub fn etcdutl(version: &semver::Version) -> String {
@@ -92,11 +92,10 @@ pub fn kept_before(cluster: &Name, version: &semver::Version) -> String {
     format!("{HOME}/{cluster}-before-etcd-{}.{}.", version.major, version.minor)
 }
 
-/// The directories for binaries, including the parent directories to create.
-pub fn binary_directories(version: &semver::Version) -> Vec<String> {
-    let step = format!("/opt/step/{}", version::STEP);
-    let own = ["/opt", "/opt/bin", "/opt/etcd", "/opt/step"].map(str::to_owned);
-    own.into_iter().chain([binaries(version), step]).collect()
+/// Paths that show that an old member keeps its data in the default `data_dir`: those of kubeadm
+/// and of the packages.
+pub fn old_data_paths() -> [String; 2] {
+    ["member", "default/member"].map(|path| format!("{HOME}/{path}"))
 }
 
 #[cfg(test)]

@@ -4,28 +4,32 @@
 
 use formats::{
     etcd::member::TIMER_HELPER,
-    pki::ca::{CONFIGURATION, INTERMEDIATE, Part, ROOT},
+    pki::ca::{self, CONFIGURATION, INTERMEDIATE, ROOT},
 };
 
 use super::{
-    copies, desired::Desired, names, observed::Observed, render, step::Step, sudo, takeover,
+    copies,
+    desired::Desired,
+    layout::{Part, layout},
+    names,
+    observed::Observed,
+    render,
+    step::Step,
+    sudo, takeover,
 };
 use crate::{
     config::duration,
     host::{
-        drop_in, loaded,
-        managed::{Managed, deleted},
-        permissions::{PUBLIC, directory_drift},
+        drop_in,
+        layout::{Cause, Layout},
+        loaded,
+        rendered_file::unit_path,
     },
-    lifecycle::finding::{self, Cause},
+    lifecycle::finding,
     name::NodeKey,
     observation::facts::{FileFact, HostFacts, UnitFact},
     pki::issuer::reserved_ca_name,
-    release::{
-        archive::Project,
-        binaries::{STEP_LINK, binary_fault, is_unclaimed, lost_link, other_archive},
-        version,
-    },
+    release::{archive::Project, binaries::other_archive, version},
 };
 
 /// One difference on a host. It has no step if keys are missing that only an operator can restore.
@@ -76,7 +80,7 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
             return lost;
         }
     }
-    let source = source.filter(|_| is_copy);
+    let source = if is_copy { source } else { None };
     let fault = source.and_then(|source| copies::fault(desired, observed, source, host));
     let manifest = copies::manifest(host);
     let changed = manifest
@@ -89,7 +93,7 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
             .as_ref()
             .is_some_and(|ca| ca.lacks_provisioner_key || ca.lacks_name || ca.has_extra_roots);
 
-    let intermediate = intermediate(desired, key, host, files).filter(|_| !is_copy);
+    let intermediate = if is_copy { None } else { intermediate(desired, key, host, files) };
     let reconfigured = changed
         || files == Files::Edited
         || is_incomplete
@@ -102,8 +106,8 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
     if host.owner.is_none() || (reconfigured && must_record_restart) {
         found.push(pending(Step::PrepareHost { node: node() }));
     }
-    let step_ca = names::binary();
-    binaries(desired, key, host, &step_ca, &mut found);
+    let layout = layout(desired, names::link(desired.instance.as_ref(), host));
+    binaries(desired, &layout, key, host, &mut found);
     if let (Some(from), Some(fault)) = (source.cloned(), &fault) {
         let copy = Step::CopyKeys { node: node(), from };
         found.push(drift(fault.clone(), copy));
@@ -125,14 +129,14 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
         }
     }
     permissions(desired, host, &configure, &mut found);
-    unit_file(desired, key, host, &mut found);
-    sudo_rules(desired, key, host, &mut found);
+    unit_file(desired, &layout, key, host, &mut found);
+    sudo_rules(desired, &layout, key, host, &mut found);
     let has_keys = !is_copy || source.is_some();
     if has_keys {
         found.extend(previous_unit(desired, key, host));
     }
     if has_keys && desired.runs_on(key) {
-        unit(desired, key, host, reconfigured, &step_ca, &mut found);
+        unit(desired, key, host, reconfigured, &mut found);
     }
     role(desired, key, host, reconfigured, &mut found);
     if is_being_created(desired, host) {
@@ -145,13 +149,13 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
 /// key.
 fn restoration(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<Finding> {
     let node = || key.clone();
-    let step_ca = names::binary();
+    let layout = layout(desired, names::link(desired.instance.as_ref(), host));
     let mut found = vec![pending(Step::PrepareHost { node: node() })];
-    binaries(desired, key, host, &step_ca, &mut found);
+    binaries(desired, &layout, key, host, &mut found);
     found.push(drift("no node has the CA's keys".to_owned(), Step::RestoreKeys { node: node() }));
     found.push(pending(Step::Configure { node: node() }));
-    unit_file(desired, key, host, &mut found);
-    unit(desired, key, host, true, &step_ca, &mut found);
+    unit_file(desired, &layout, key, host, &mut found);
+    unit(desired, key, host, true, &mut found);
     found
 }
 
@@ -205,15 +209,17 @@ fn configuration_fault(
 
 /// Files that other users can access, or that step-ca cannot.
 fn permissions(desired: &Desired, host: &HostFacts, configure: &Step, found: &mut Vec<Finding>) {
-    let runs_as_root = runs_as_root(desired, host);
     let exposed = host.ca.iter().flat_map(|ca| &ca.exposed);
     found.extend(exposed.map(|path| {
         let sentence = format!("{path} has the wrong owner or an unsafe mode");
         drift(sentence, configure.clone())
     }));
     // While step-ca still runs as root, one sentence covers all files that only root can read.
-    let closed = host.ca.iter().filter(|_| !runs_as_root);
-    let closed = closed.flat_map(|ca| ca.closed.iter().filter(|path| !ca.exposed.contains(path)));
+    if runs_as_root(desired, host) {
+        return;
+    }
+    let closed =
+        host.ca.iter().flat_map(|ca| ca.closed.iter().filter(|path| !ca.exposed.contains(path)));
     found
         .extend(closed.map(|path| drift(format!("step-ca cannot read {path}"), configure.clone())));
 }
@@ -259,9 +265,9 @@ fn intermediate(
 ) -> Option<Finding> {
     let node = key.clone();
     if let Some(signed) = desired.origin.intermediate() {
-        let differs_from = host.ca.as_ref()?.intermediate_fingerprint != signed.fingerprint;
+        let is_different = host.ca.as_ref()?.intermediate_fingerprint != signed.fingerprint;
         let sentence = "the intermediate is not the one in signed_chain".to_owned();
-        return differs_from.then(|| drift(sentence, Step::InstallIntermediate { node }));
+        return is_different.then(|| drift(sentence, Step::InstallIntermediate { node }));
     }
     let sentence =
         "the intermediate expires before the longest-lived certificates that it can issue";
@@ -281,7 +287,7 @@ fn intermediate_expires_soon(desired: &Desired, host: &HostFacts) -> bool {
     host.ca.as_ref().is_some_and(|ca| {
         let ends_ms = ca.intermediate_not_after_ms;
         let is_soon = longest_ms.is_some_and(|longest_ms| ends_ms - host.now_ms < longest_ms);
-        let has_root = ca.parts.contains_key(Part::RootKey.key());
+        let has_root = ca.parts.contains_key(ca::Part::RootKey.key());
         ends_ms != 0 && is_soon && has_root && ca.root_not_after_ms - ends_ms > MIN_EXTENSION_MS
     })
 }
@@ -327,59 +333,65 @@ fn files(desired: &Desired, host: &HostFacts) -> Files {
 
 fn binaries(
     desired: &Desired,
+    layout: &Layout<Part>,
     key: &NodeKey,
     host: &HostFacts,
-    step_ca: &str,
     found: &mut Vec<Finding>,
 ) {
-    let install = Step::InstallBinaries { node: key.clone() };
-    let owner = names::owner(&desired.name);
-    let step = format!("/opt/step/{}/step", version::STEP);
-    let paths = [step_ca, step.as_str()];
-    if paths.iter().any(|path| is_unclaimed(path, host, &owner)) {
-        found.push(pending(install.clone()));
+    let mut causes = layout.differences(Part::Binaries, host);
+    for (project, version) in [(Project::StepCa, version::STEP_CA), (Project::Step, version::STEP)]
+    {
+        causes.extend(other_archive(project, &version, host, &desired.archives).map(Cause::Drift));
     }
-    let sentences = paths.map(|path| binary_fault(path, host));
-    let link = lost_link(names::link(desired.instance.as_ref(), host), step_ca, host);
-    let archives = [(Project::StepCa, version::STEP_CA), (Project::Step, version::STEP)]
-        .map(|(project, version)| other_archive(project, &version, host, &desired.archives));
-    found.extend(
-        sentences
-            .into_iter()
-            .chain([link, deleted(STEP_LINK, host)])
-            .chain(archives)
-            .flatten()
-            .map(|sentence| drift(sentence, install.clone())),
-    );
-    let directories = names::binary_directories();
-    let directory_drift =
-        directories.iter().filter_map(|path| directory_drift(path, host.files.get(path)?, PUBLIC));
-    found.extend(directory_drift.map(|sentence| drift(sentence, install.clone())));
+    let step = Step::InstallBinaries { node: key.clone() };
+    found.extend(causes.into_iter().map(|cause| Finding { cause, step: Some(step.clone()) }));
 }
 
-fn sudo_rules(desired: &Desired, key: &NodeKey, host: &HostFacts, found: &mut Vec<Finding>) {
-    for cause in sudo::differences(desired, host) {
-        found.push(Finding { cause, step: Some(Step::WriteSudoRules { node: key.clone() }) });
+fn sudo_rules(
+    desired: &Desired,
+    layout: &Layout<Part>,
+    key: &NodeKey,
+    host: &HostFacts,
+    found: &mut Vec<Finding>,
+) {
+    let mut causes = Vec::new();
+    if sudo::file(desired).is_some() {
+        causes.extend(finding::of_timers(host, &[]));
+        causes.extend(layout.differences(Part::SudoRules, host));
+    } else {
+        for (path, _) in layout.differences_by_path(Part::SudoRules, host) {
+            if !host.files[path].owner.is_empty() {
+                causes
+                    .push(Cause::Drift(format!("{path} still allows users to issue certificates")));
+            }
+        }
     }
+    let step = Step::WriteSudoRules { node: key.clone() };
+    found.extend(causes.into_iter().map(|cause| Finding { cause, step: Some(step.clone()) }));
 }
 
-fn unit_file(desired: &Desired, key: &NodeKey, host: &HostFacts, found: &mut Vec<Finding>) {
-    let file = render::file(desired);
+fn unit_file(
+    desired: &Desired,
+    layout: &Layout<Part>,
+    key: &NodeKey,
+    host: &HostFacts,
+    found: &mut Vec<Finding>,
+) {
     let instance = desired.instance.as_ref();
     let name = names::unit(instance);
-    let sentence = Managed::rendered(&file).or_stricter(0).drift(host).or_else(|| {
-        if runs_as_root(desired, host) {
-            Some(format!("{name} runs as root"))
-        } else if names::is_occupied(names::LINK, host)
-            && names::starts(instance, host, names::LINK)
-        {
-            Some(format!("{} starts {}, which another tool installed", file.path, names::LINK))
-        } else {
-            (host.timer_helper == Some(false) && loaded::upgraded_unit(&name, host).is_none())
-                .then(|| format!("{TIMER_HELPER}, which {name} runs, is missing or does not start"))
-        }
-    });
-    found.extend(sentence.map(|sentence| drift(sentence, Step::WriteFiles { node: key.clone() })));
+    let cause = if let Some(cause) = layout.differences(Part::Unit, host).pop() {
+        cause
+    } else if runs_as_root(desired, host) {
+        Cause::Drift(format!("{name} runs as root"))
+    } else if names::is_occupied(names::LINK, host) && names::starts(instance, host, names::LINK) {
+        let path = unit_path(&name);
+        Cause::Drift(format!("{path} starts {}, which another tool installed", names::LINK))
+    } else if host.timer_helper == Some(false) && loaded::upgraded_unit(&name, host).is_none() {
+        Cause::Drift(format!("{TIMER_HELPER}, which {name} runs, is missing or does not start"))
+    } else {
+        return;
+    };
+    found.push(Finding { cause, step: Some(Step::WriteFiles { node: key.clone() }) });
 }
 
 /// Why step-ca must be restarted although its files may be intact now.
@@ -396,7 +408,6 @@ fn unit(
     key: &NodeKey,
     host: &HostFacts,
     reconfigured: bool,
-    step_ca: &str,
     found: &mut Vec<Finding>,
 ) {
     let node = || key.clone();
@@ -409,7 +420,7 @@ fn unit(
     let is_overridden =
         fact.is_some_and(|unit| drop_in::overriding(unit, host.files.get(&file.path)).is_some());
     let runs_other = !is_overridden
-        && fact.zip(host.files.get(step_ca)).is_some_and(|(unit, binary)| {
+        && fact.zip(host.files.get(&names::binary())).is_some_and(|(unit, binary)| {
             !unit.executable_sha256.is_empty() && unit.executable_sha256 != binary.recorded_sha256
         });
     // The binary is replaced first.

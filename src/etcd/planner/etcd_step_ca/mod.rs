@@ -12,6 +12,7 @@ mod findings;
 #[cfg(test)]
 pub(crate) mod fixture;
 mod former_host;
+mod layout;
 mod machine;
 mod names;
 mod observed;
@@ -23,7 +24,7 @@ mod resource;
 mod root;
 mod run;
 mod step;
-pub mod sudo;
+mod sudo;
 mod takeover;
 
 pub use config::Config;
@@ -32,7 +33,8 @@ pub(crate) use copies::ca as usable_ca;
 pub use desired::Desired;
 pub use desired::View;
 pub use former_host::refuse_former_host;
-pub use names::{LINK, SPARE_LINK, binary_directories, directory, link, owner, unit, user};
+pub use layout::{Part, layout};
+pub use names::{LINK, SPARE_LINK, directory, link, owner, unit, user};
 pub use observed::{Manifest, Observed};
 pub use origin::{Certificates, Import, Origin, check_period, check_usable};
 pub use origin_checks::Answers;

@@ -6,7 +6,7 @@ pub use formats::pki::ca::{directory, owner, user};
 use crate::{
     name::Name,
     observation::facts::{FileKind, HostFacts},
-    release::version,
+    release::{archive::Project, version},
 };
 
 /// The symlink through which units start step-ca.
@@ -17,7 +17,7 @@ pub const SPARE_LINK: &str = "/opt/step-ca/step-ca";
 
 /// Path of the installed step-ca.
 pub(super) fn binary() -> String {
-    format!("/opt/step-ca/{}/step-ca", version::STEP_CA)
+    format!("{}/step-ca", Project::StepCa.directory(&version::STEP_CA))
 }
 
 /// Whether something other than the provider's symlink is at `path`.
@@ -38,14 +38,6 @@ pub(super) fn starts(instance: Option<&Name>, host: &HostFacts, binary: &str) ->
     let file = host.files.get(&format!("/etc/systemd/system/{}", unit(instance)));
     let text = file.and_then(|file| file.content.as_deref());
     text.is_some_and(|text| text.contains(&format!("\nExecStart={binary} ")))
-}
-
-/// The directories of the CA's binaries, and their parents.
-pub fn binary_directories() -> Vec<String> {
-    let own =
-        [format!("/opt/step-ca/{}", version::STEP_CA), format!("/opt/step/{}", version::STEP)];
-    let above = ["/opt", "/opt/bin", "/opt/step-ca", "/opt/step"].map(str::to_owned);
-    above.into_iter().chain(own).collect()
 }
 
 /// Path of step-ca's configuration file.

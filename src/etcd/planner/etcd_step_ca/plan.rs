@@ -5,7 +5,7 @@ use model::Diagnostic;
 use super::{
     desired::Desired, findings::findings, names, observed::Observed, root::other_root, step::Step,
 };
-use crate::{lifecycle::finding::Cause, name::NodeKey, observation::facts::Fact};
+use crate::{host::layout::Cause, name::NodeKey, observation::facts::Fact};
 
 /// The ordered steps from `observed` to `desired`, and the blockers.
 pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) {

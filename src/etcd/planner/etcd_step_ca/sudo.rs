@@ -3,22 +3,16 @@
 use std::fmt::Write as _;
 
 use super::desired::Desired;
-use crate::{
-    host::{item::Item, rendered_file::RenderedFile},
-    lifecycle::finding::{self, Cause},
-    name::Name,
-    observation::facts::HostFacts,
-    pki::renewal::TIMER_HELPER,
-};
+use crate::{host::rendered_file::RenderedFile, name::Name, pki::renewal::TIMER_HELPER};
 
 /// Path of the sudoers file.
-pub fn path(ca: &Name) -> String {
+pub(super) fn path(ca: &Name) -> String {
     format!("/etc/sudoers.d/etcd-issue-{ca}")
 }
 
 /// The sudoers file, or `None` if no user may issue. sudo matches all arguments, so a user cannot
 /// run any other helper command.
-fn file(desired: &Desired) -> Option<RenderedFile> {
+pub(super) fn file(desired: &Desired) -> Option<RenderedFile> {
     let ca = &desired.name;
     let mut rules = String::new();
     for (cluster, users) in &desired.may_issue {
@@ -33,28 +27,6 @@ fn file(desired: &Desired) -> Option<RenderedFile> {
     let content = format!("# Written by terraform-provider-etcd.\n{rules}");
     (!rules.is_empty())
         .then(|| RenderedFile { mode: 0o440, ..RenderedFile::public(path(ca), content) })
-}
-
-/// The items that write or remove the sudoers file.
-pub fn items(desired: &Desired) -> Vec<Item> {
-    match file(desired) {
-        Some(file) => vec![Item::TimerHelper, Item::File(file)],
-        None => vec![Item::Absent(path(&desired.name))],
-    }
-}
-
-/// How the rules on a host differ from the configuration.
-pub(super) fn differences(desired: &Desired, host: &HostFacts) -> Vec<Cause> {
-    let path = path(&desired.name);
-    let fact = host.files.get(&path);
-    let Some(file) = file(desired) else {
-        let left = fact.filter(|fact| !fact.owner.is_empty());
-        return left
-            .map(|_| Cause::Drift(format!("{path} still allows users to issue certificates")))
-            .into_iter()
-            .collect();
-    };
-    finding::of_files(host, &[], &[file], &[])
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ pub mod disk_space;
 pub(crate) mod drop_in;
 pub(crate) mod firewall;
 pub mod item;
+pub mod layout;
 pub(crate) mod loaded;
 pub(crate) mod managed;
 pub(crate) mod paths;

@@ -2,11 +2,7 @@
 //! drift and the plan are derived from one list, so every drift sentence has a step.
 
 use crate::{
-    host::{
-        managed::Managed,
-        permissions::{PUBLIC, directory_drift},
-        rendered_file::{RenderedFile, sha256},
-    },
+    host::layout::Cause,
     lifecycle::on_hosts::{OnHosts, View},
     name::NodeKey,
     observation::{
@@ -14,24 +10,6 @@ use crate::{
         observed::Observed,
     },
 };
-
-/// Why a host differs from the configuration.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Cause {
-    /// The host has changed. Holds the drift sentence, without the node prefix.
-    Drift(String),
-    /// The configuration has changed, or earlier work is unfinished. This is not drift.
-    Pending,
-}
-
-impl Cause {
-    pub(crate) fn into_drift(self) -> Option<String> {
-        match self {
-            Self::Drift(sentence) => Some(sentence),
-            Self::Pending => None,
-        }
-    }
-}
 
 /// One difference on a host.
 pub(crate) struct Finding<S> {
@@ -91,28 +69,13 @@ pub(crate) fn drift<D: OnHosts, S>(
     })
 }
 
-/// How managed directories, files and timers differ from the configuration.
-pub(crate) fn of_files(
-    host: &HostFacts,
-    directories: &[&str],
-    files: &[RenderedFile],
-    units: &[String],
-) -> Vec<Cause> {
+/// The drift of the helper that timers run, and of `units`, which must be enabled and active.
+pub(crate) fn of_timers(host: &HostFacts, units: &[String]) -> Vec<Cause> {
     let mut found = Vec::new();
-    for path in directories {
-        let fact = host.files.get(*path);
-        found.extend(fact.and_then(|fact| directory_drift(path, fact, PUBLIC)).map(Cause::Drift));
-    }
     if host.timer_helper == Some(false) {
         found.push(Cause::Drift(
             "the helper that the timers run is missing or does not start".to_owned(),
         ));
-    }
-    for file in files {
-        // Only root reads them.
-        let drift = Managed::rendered(file).or_stricter(0).drift(host).map(Cause::Drift);
-        let is_outdated = || host.files[&file.path].sha256 != sha256(file.content.as_bytes());
-        found.extend(drift.or_else(|| is_outdated().then_some(Cause::Pending)));
     }
     for unit in units {
         let fact = host.units.get(unit);
@@ -140,7 +103,7 @@ mod tests {
                 UnitFact { load_state: LoadState::parse(load_state), is_elapsed, ..running() };
             let mut host = bare();
             host.units.insert("a.timer".to_owned(), timer);
-            let found = of_files(&host, &[], &[], &["a.timer".to_owned()]).into_iter();
+            let found = of_timers(&host, &["a.timer".to_owned()]).into_iter();
             found.filter_map(Cause::into_drift).collect::<String>()
         };
         assert_eq!(drift("loaded", false), "");

@@ -5,10 +5,7 @@ pub use formats::pki::issuer::{IssuerFile, is_reserved_ca_name, reserved_ca_name
 use formats::endpoint::Endpoint;
 
 use crate::{
-    config::address,
-    host::{item::Item, rendered_file::RenderedFile},
-    name::Name,
-    observation::facts::HostFacts,
+    config::address, host::rendered_file::RenderedFile, name::Name, observation::facts::HostFacts,
 };
 
 /// A CA as its consumers see it. It omits the active node, so a failover changes no consumer.
@@ -59,14 +56,12 @@ impl Issuer {
 
     /// The files that renewal needs on a host: the CA's URLs, and the root, which the caller has
     /// verified against the fingerprint.
-    pub fn items(&self, root_pem: &str) -> [Item; 2] {
+    pub(crate) fn files(&self, root_pem: &str) -> [RenderedFile; 2] {
         let fingerprint = self.fingerprint.clone().unwrap_or_default();
-        let public = |path: String, content: String, follows: bool| {
-            Item::File(RenderedFile {
-                shared: true,
-                follows,
-                ..RenderedFile::public(path, content)
-            })
+        let public = |path: String, content: String, follows: bool| RenderedFile {
+            shared: true,
+            follows,
+            ..RenderedFile::public(path, content)
         };
         [
             public(self.root_path(), root_pem.to_owned(), false),

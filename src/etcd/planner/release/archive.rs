@@ -36,7 +36,12 @@ impl Project {
 
     /// The directory of a version's binaries on a host: `/opt/etcd/3.5.35`.
     pub fn directory(self, version: &Version) -> String {
-        format!("/opt/{}/{version}", self.folder())
+        format!("{}/{version}", self.parent_directory())
+    }
+
+    /// The directory of all versions on a host: `/opt/etcd`.
+    pub(crate) fn parent_directory(self) -> String {
+        format!("/opt/{}", self.folder())
     }
 }
 

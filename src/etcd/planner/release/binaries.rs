@@ -1,38 +1,37 @@
-//! The binaries of a release on a host, and the symlinks through which units start them.
+//! The binaries of a release on a host.
 
 use semver::Version;
 
 use crate::{
-    host::permissions::{PUBLIC, exposed},
-    observation::facts::{FileKind, HostFacts},
+    observation::facts::HostFacts,
     release::{
         archive::{Architecture, Project, Release},
         checksums::Archives,
+        version,
     },
 };
 
 /// Where operators find the step CLI.
 pub const STEP_LINK: &str = "/opt/bin/step";
 
-/// A directory that exists on every host and that this version observes. Facts from older versions
-/// lack it.
-const OBSERVED_DIRECTORY: &str = "/opt";
+/// The directory of the links to the binaries.
+const LINK_DIRECTORY: &str = "/opt/bin";
 
-/// Whether `owner` is missing from the recorded users of an installed binary. Removing the last of
-/// those would delete it.
-pub(crate) fn is_unclaimed(path: &str, host: &HostFacts, owner: &str) -> bool {
-    host.files.get(path).is_some_and(|file| file.owner != owner)
+/// The step CLI, with which operators can inspect certificates.
+pub fn step_binary() -> String {
+    format!("{}/step", Project::Step.directory(&version::STEP))
 }
 
-/// How a binary differs from the installed one, if it does.
-pub(crate) fn binary_fault(path: &str, host: &HostFacts) -> Option<String> {
-    let Some(file) = host.files.get(path) else {
-        return Some(format!("{path} is missing"));
-    };
-    if file.is_edited() {
-        return Some(format!("{path} differs from the binary that was installed"));
-    }
-    exposed(path, file, PUBLIC, "root", "root")
+/// The directories of a release and of the step CLI, each after its parent.
+pub(crate) fn binary_directories(project: Project, version: &Version) -> Vec<String> {
+    vec![
+        "/opt".to_owned(),
+        LINK_DIRECTORY.to_owned(),
+        project.parent_directory(),
+        Project::Step.parent_directory(),
+        project.directory(version),
+        Project::Step.directory(&version::STEP),
+    ]
 }
 
 /// Reports binaries that were extracted from an archive with a checksum other than the expected
@@ -56,15 +55,4 @@ pub(crate) fn other_archive(
             desired.sha256
         )
     })
-}
-
-/// The drift sentence for the symlink through which units start a binary.
-pub(crate) fn lost_link(path: &str, target: &str, host: &HostFacts) -> Option<String> {
-    match host.files.get(path) {
-        None if host.files.contains_key(OBSERVED_DIRECTORY) => Some(format!("{path} is missing")),
-        Some(file) if file.kind != FileKind::Link || file.link_target != target => {
-            Some(format!("{path} does not point to {target}"))
-        }
-        None | Some(_) => None,
-    }
 }

@@ -6,13 +6,12 @@ mod work;
 
 use formats::{backup::talos::credentials, digest::sha256, pki::pem};
 use futures::future::BoxFuture;
-use host::proto::{CertificateQuery, FileQuery, ObserveRequest};
+use host::proto::{CertificateQuery, ObserveRequest};
 use model::{Attr, Diagnostic, Diagnostics};
 use planner::{
-    backup::{delta::progress_file, record_file},
     config::secrets::Missing,
     etcd_backup_schedule::{
-        Config, Desired, Step, View, delta_service, needs_other_paths, observed_paths, plan,
+        Config, Desired, Step, View, delta_service, needs_other_paths, plan, queries,
         secrets::{missing_for_creation, require},
         service, signs_certificate, timers, updates,
     },
@@ -33,6 +32,7 @@ use crate::{
         Event, Hosted, Job, Read, ResourceType, RunResult, Steps, Target, check_joining,
         observe::probe, run_steps,
     },
+    remote::requests::file_queries,
 };
 
 pub(crate) struct EtcdBackupSchedule;
@@ -97,10 +97,6 @@ impl ResourceType for EtcdBackupSchedule {
     }
 
     fn request(desired: &Desired, key: &NodeKey, _stage: Stage) -> ObserveRequest {
-        let records = [record_file(&desired.name), progress_file(&desired.name)];
-        let files = observed_paths(desired, key)
-            .into_iter()
-            .map(|path| FileQuery { content: records.contains(&path), path });
         let certificates = desired.cluster.talos.iter().map(|talos| {
             let root = pem::first(pem::CERTIFICATE, &talos.root_pem).unwrap_or_default();
             let files = credentials(&desired.name);
@@ -113,7 +109,7 @@ impl ResourceType for EtcdBackupSchedule {
         });
         ObserveRequest {
             certificates: certificates.collect(),
-            files: files.collect(),
+            files: file_queries(queries(desired, key)),
             units: timers(desired, key),
             owners: vec![desired.owner()],
             ..ObserveRequest::default()

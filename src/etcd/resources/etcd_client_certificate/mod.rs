@@ -6,11 +6,11 @@ mod reload;
 mod work;
 
 use futures::future::BoxFuture;
-use host::proto::{CertificateQuery, FileQuery, ObserveRequest};
+use host::proto::{CertificateQuery, ObserveRequest};
 use model::{Attr, Diagnostics, Model as _};
 use planner::{
     etcd_client_certificate::{
-        Config, Desired, Step, View, observed_paths, plan, renewing, unannounced_reload, units,
+        Config, Desired, Step, View, plan, queries, renewing, unannounced_reload, units,
     },
     etcd_cluster::is_scope,
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
@@ -31,6 +31,7 @@ use crate::{
         remove_from_hosts, run_steps,
     },
     pki::revocation,
+    remote::requests::file_queries,
 };
 
 pub(crate) use ephemeral::EphemeralCertificate;
@@ -70,13 +71,9 @@ impl ResourceType for EtcdClientCertificate {
     }
 
     fn request(desired: &Desired, _key: &NodeKey, _stage: Stage) -> ObserveRequest {
-        let issuer = desired.issuer.file_path();
-        let files = observed_paths(desired)
-            .into_iter()
-            .map(|path| FileQuery { content: path == issuer, path });
         let issuer = &desired.issuer;
         ObserveRequest {
-            files: files.collect(),
+            files: file_queries(queries(desired)),
             certificates: vec![
                 CertificateQuery { path: desired.ca_file.clone(), ..CertificateQuery::default() },
                 CertificateQuery {

@@ -6,30 +6,16 @@ use planner::{
     etcd_step_ca::{Desired, Import},
     host::disk_space,
     pki::issuer::root_path,
-    release::{binaries::STEP_LINK, version},
 };
+
+use crate::remote::requests::file_queries;
 
 /// Requests every fact that the drift, the plan and the status depend on.
 pub(super) fn request(desired: &Desired) -> ObserveRequest {
     let directory = planner_ca::directory(desired.instance.as_ref());
-    let file = |path: String, content| FileQuery { path, content };
-    let mut files = vec![
-        file(directory.clone(), false),
-        file(format!("{directory}/config/ca.json"), false),
-        file(format!("/opt/step-ca/{}/step-ca", version::STEP_CA), false),
-        file(format!("/opt/step/{}/step", version::STEP), false),
-        file(planner_ca::LINK.to_owned(), false),
-        file(planner_ca::SPARE_LINK.to_owned(), false),
-        file(STEP_LINK.to_owned(), false),
-        file(planner_ca::unit_file(desired).path, true),
-        file(root_path(&desired.name), false),
-        file(planner_ca::sudo::path(&desired.name), false),
-    ];
-    let directories = planner_ca::binary_directories().into_iter();
-    files.extend(directories.map(|path| file(path, false)));
     let units = std::iter::once(planner_ca::unit(desired.instance.as_ref()));
     ObserveRequest {
-        files,
+        files: file_queries(planner_ca::layout(desired, planner_ca::LINK).queries()),
         certificates: vec![CertificateQuery {
             path: root_path(&desired.name),
             ..CertificateQuery::default()

@@ -13,12 +13,12 @@ use host::{
 };
 use planner::{
     etcd_step_ca as planner_ca,
-    etcd_step_ca::{Desired, Observed, Step},
+    etcd_step_ca::{Desired, Observed, Part, Step},
     host::item::Item,
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
     observation::facts::Fact,
-    release::version,
+    release::{binaries::step_binary, version},
 };
 use runtime::{
     diagnostics::HostError,
@@ -231,7 +231,7 @@ impl CaWork<'_> {
             min_lifetime: min,
             default_lifetime: default,
             max_lifetime: max,
-            step_path: format!("/opt/step/{}/step", version::STEP),
+            step_path: step_binary(),
             is_copy,
             root_fingerprint: desired.root_fingerprint.clone().unwrap_or_default(),
             renews_intermediate: matches!(step, Step::RenewIntermediate { .. }),
@@ -244,10 +244,13 @@ impl CaWork<'_> {
         Ok(ensured(response.outcome()))
     }
 
+    fn items(&self, key: &NodeKey, part: Part) -> Vec<Item> {
+        planner_ca::layout(self.desired, self.link(key)).items(&[part])
+    }
+
     async fn write(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let mut request = self.request(None);
-        let unit = planner_ca::unit_file_starting(self.desired, self.link(key));
-        request.items = requests::items(vec![Item::TimerHelper, Item::File(unit), Item::Reload]);
+        request.items = requests::items(self.items(key, Part::Unit));
         ensure(self.hosts, key, request).await
     }
 
@@ -323,7 +326,7 @@ impl Work for CaWork<'_> {
                 Step::WriteFiles { node } => self.write(node).await,
                 Step::WriteSudoRules { node } => {
                     let mut request = self.request(None);
-                    request.items = requests::items(planner_ca::sudo::items(self.desired));
+                    request.items = requests::items(self.items(node, Part::SudoRules));
                     ensure(self.hosts, node, request).await
                 }
                 Step::EnableUnit { node } => {

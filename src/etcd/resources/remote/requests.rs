@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use host::{
     proto::{
-        Absent, ControlUnitRequest, Directory, EnsureRequest, File, Item, Link, Outcome, Owned,
-        Reload, Revocations, TimerHelper, User, control_unit_request::Verb, item,
+        Absent, ControlUnitRequest, Directory, EnsureRequest, File, FileQuery, Item, Link, Outcome,
+        Owned, Reload, Revocations, TimerHelper, User, control_unit_request::Verb, item,
     },
     rpc,
 };
-use planner::{lifecycle::on_hosts::OnHosts, name::NodeKey};
+use planner::{host::layout::Query, lifecycle::on_hosts::OnHosts, name::NodeKey};
 use runtime::{diagnostics::HostError, executor::Ensure};
 
 use crate::{clock::now_ms, remote::hosts::Hosts};
@@ -32,6 +32,11 @@ fn combine(outcomes: &[i32]) -> Ensure {
     } else {
         Ensure::NotNeeded
     }
+}
+
+pub(crate) fn file_queries(queries: Vec<Query>) -> Vec<FileQuery> {
+    let convert = |query: Query| FileQuery { path: query.path, content: query.with_content };
+    queries.into_iter().map(convert).collect()
 }
 
 /// Converts the planner's items to the helper's messages.

@@ -14,10 +14,12 @@ use crate::{
             defragmentation,
             files::{self, InitialState, effective, significant_lines},
             gateway::GatewayFiles,
+            layout::Part,
         },
         spec::trust::roots_path,
     },
     host::{
+        layout::Layout,
         loaded,
         managed::Managed,
         rendered_file::{RenderedFile, sha256},
@@ -29,15 +31,15 @@ use crate::{
 
 pub(super) fn written(
     desired: &Desired,
+    layout: &Layout<Part>,
     key: &NodeKey,
-    node: &Node,
     host: &HostFacts,
     bootstrapped: bool,
     found: &mut Vec<Finding>,
 ) {
-    let phase = if bootstrapped { InitialState::Existing } else { InitialState::New };
+    let node = &desired.nodes[key];
     let unit = host.units.get(&names::unit(&desired.name, key));
-    for file in files::files(desired, key, node, phase) {
+    for file in layout.files(Part::MemberFiles) {
         let Some(fact) = host.files.get(&file.path) else {
             // The options that the member read from the deleted file are unknown.
             let needs_restart = !file.unit && bootstrapped && unit.is_some_and(UnitFact::is_up);
@@ -47,14 +49,14 @@ pub(super) fn written(
         };
         if file.unit {
             let is_up = bootstrapped && unit.is_some_and(UnitFact::is_up);
-            found.extend(unit_file(&file, fact, is_up));
+            found.extend(unit_file(file, fact, is_up));
         } else {
             let differences =
                 || differences(fact.content.as_deref(), fact.is_edited(), desired, key, node);
-            found.extend(configuration(&file, fact, unit, bootstrapped, differences));
+            found.extend(configuration(file, fact, unit, bootstrapped, differences));
         }
         found.extend(
-            Managed::rendered(&file).access(fact).map(|sentence| drifted(sentence, Remedy::Write)),
+            Managed::rendered(file).access(fact).map(|sentence| drifted(sentence, Remedy::Write)),
         );
     }
     let mut left = defragmentation::unwanted(desired).into_iter();

@@ -7,23 +7,19 @@ use crate::{
         change::Desired,
         findings::{Finding, Remedy, drifted, requested},
         names,
-        render::install::{idle_timers, root_links, tool_links, units},
+        render::{
+            install::{idle_timers, units},
+            layout::Part,
+        },
         state::{
             hosts::root_certificate::other_root, inputs::manifest::Manifest,
             old_cluster::old_member_uses_default_data_dir,
         },
     },
-    host::{
-        managed::{Managed, deleted},
-        permissions::{PUBLIC, directory_drift, exposed},
-    },
+    host::layout::Layout,
     name::NodeKey,
     observation::facts::HostFacts,
-    release::{
-        archive::Project,
-        binaries::{binary_fault, lost_link, other_archive},
-        version,
-    },
+    release::{archive::Project, binaries::other_archive, version},
 };
 
 /// Checks that the configured service user exists.
@@ -36,48 +32,25 @@ pub(super) fn user(desired: &Desired, host: &HostFacts, found: &mut Vec<Finding>
 
 pub(super) fn prepared(
     desired: &Desired,
-    key: &NodeKey,
+    layout: &Layout<Part>,
     host: &HostFacts,
     found: &mut Vec<Finding>,
 ) {
-    for data in desired.paths(key).directories() {
-        match host.files.get(&data) {
-            None => {
-                found.push(drifted(format!("data directory {data} is missing"), Remedy::Prepare));
-            }
-            Some(fact) if !fact.misowned_path.is_empty() => found.push(drifted(
-                format!(
-                    "{} is not owned by {}, so the member cannot write to it",
-                    fact.misowned_path, desired.user
-                ),
-                Remedy::Prepare,
-            )),
-            Some(fact) => found.extend(
-                exposed(&data, fact, 0o700, &desired.user, names::GROUP)
-                    .map(|sentence| drifted(sentence, Remedy::Prepare)),
-            ),
-        }
-    }
-    // A missing directory is reported through the files that are missing from it.
-    for (path, mode) in desired.shared_directories() {
-        if path == names::HOME && old_member_uses_default_data_dir(desired, host) {
-            continue;
-        }
-        let sentence = host.files.get(path).and_then(|fact| directory_drift(path, fact, mode));
-        found.extend(sentence.map(|sentence| drifted(sentence, Remedy::Prepare)));
-    }
     let root = desired.issuer.root_path();
-    let paths = [root.clone(), desired.issuer.file_path()].into_iter();
-    for path in paths.chain(desired.trusted_roots.path(&desired.name)) {
-        let other = other_root(desired, host).filter(|_| path == root).map(|(is, should)| {
-            let ca = &desired.issuer.name;
-            format!("{path} has fingerprint {is}, but the root of CA {ca} is {should}")
-        });
-        let sentence = other.or_else(|| Managed::of_root(&path, 0o644).drift(host));
-        found.extend(sentence.map(|sentence| drifted(sentence, Remedy::Prepare)));
+    let other_root = other_root(desired, host);
+    if let Some((actual, expected)) = &other_root {
+        let ca = &desired.issuer.name;
+        let sentence =
+            format!("{root} has fingerprint {actual}, but the root of CA {ca} is {expected}");
+        found.push(drifted(sentence, Remedy::Prepare));
     }
-    let links = root_links(desired).map(|path| deleted(&path, host)).into_iter().flatten();
-    found.extend(links.map(|sentence| drifted(sentence, Remedy::Prepare)));
+    for (path, cause) in layout.differences_by_path(Part::Prerequisites, host) {
+        let is_reported = path == root && other_root.is_some();
+        let is_spared = path == names::HOME && old_member_uses_default_data_dir(desired, host);
+        if !is_reported && !is_spared {
+            found.push(Finding { drift: cause.into_drift(), remedy: Remedy::Prepare });
+        }
+    }
     // Any version of the helper will do, but certificates are not renewed without one.
     if host.timer_helper == Some(false) {
         let sentence = format!(
@@ -94,33 +67,13 @@ pub(super) fn prepared(
     }
 }
 
-pub(super) fn binaries(desired: &Desired, host: &HostFacts, found: &mut Vec<Finding>) {
-    let directory = names::binaries(&desired.version);
-    let owner = names::owner(&desired.name);
-    let own = ["etcd", "etcdctl", "etcdutl"].map(|name| format!("{directory}/{name}"));
-    // The step CLI is installed so that operators can inspect certificates.
-    for path in own.into_iter().chain([format!("/opt/step/{}/step", version::STEP)]) {
-        if let Some(fault) = binary_fault(&path, host) {
-            found.push(drifted(fault, Remedy::Install));
-        } else if host.files.get(&path).is_some_and(|file| file.owner != owner) {
-            // The ledger must list this cluster as a user, or the removal of the last other one
-            // would delete the binary.
-            found.push(requested(Remedy::Install));
-        }
-    }
+pub(super) fn binaries(desired: &Desired, layout: &Layout<Part>, host: &HostFacts) -> Vec<Finding> {
+    let mut found = Finding::all(layout.differences(Part::Binaries, host), Remedy::Install);
     for (project, version) in [(Project::Etcd, &desired.version), (Project::Step, &version::STEP)] {
         let sentence = other_archive(project, version, host, &desired.archives);
         found.extend(sentence.map(|sentence| drifted(sentence, Remedy::Install)));
     }
-    let (link, target) = desired.binary_link();
     found
-        .extend(lost_link(&link, &target, host).map(|sentence| drifted(sentence, Remedy::Install)));
-    let links = tool_links(desired).map(|path| deleted(&path, host)).into_iter().flatten();
-    found.extend(links.map(|sentence| drifted(sentence, Remedy::Install)));
-    for path in names::binary_directories(&desired.version) {
-        let sentence = host.files.get(&path).and_then(|fact| directory_drift(&path, fact, PUBLIC));
-        found.extend(sentence.map(|sentence| drifted(sentence, Remedy::Install)));
-    }
 }
 
 pub(super) fn enabled(

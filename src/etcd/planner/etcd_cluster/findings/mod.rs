@@ -24,9 +24,14 @@ use crate::{
         change::Desired,
         findings::space::Relief,
         names,
-        render::running::{former_user, running_config},
+        render::{
+            files::InitialState,
+            layout::layout,
+            running::{former_user, running_config},
+        },
         state::cluster::ClusterState,
     },
+    host::layout::Cause,
     name::NodeKey,
     observation::facts::HostFacts,
 };
@@ -38,6 +43,12 @@ pub(crate) struct Finding {
     /// change.
     pub(crate) drift: Option<String>,
     pub(crate) remedy: Remedy,
+}
+
+impl Finding {
+    fn all(causes: Vec<Cause>, remedy: Remedy) -> Vec<Self> {
+        causes.into_iter().map(|cause| Self { drift: cause.into_drift(), remedy }).collect()
+    }
 }
 
 /// What repairs a finding.
@@ -160,10 +171,8 @@ pub(crate) fn has_certificate(
 }
 
 /// Whether any of the cluster's binaries needs to be installed on a host.
-pub(crate) fn lacks_binaries(desired: &Desired, host: &HostFacts) -> bool {
-    let mut found = Vec::new();
-    host::binaries(desired, host, &mut found);
-    !found.is_empty()
+pub(crate) fn lacks_binaries(desired: &Desired, key: &NodeKey, host: &HostFacts) -> bool {
+    !host::binaries(desired, &layout(desired, key, InitialState::Existing, ""), host).is_empty()
 }
 
 /// Findings on the host of one node.
@@ -210,13 +219,15 @@ fn findings(
         }
     }
     let desired = &*running_config(state, key);
-    host::prepared(desired, key, host, &mut found);
-    found.extend(revocation::lists(state, host));
+    let phase = if bootstrapped { InitialState::Existing } else { InitialState::New };
+    let layout = layout(desired, key, phase, "");
+    host::prepared(desired, &layout, host, &mut found);
+    found.extend(revocation::lists(state, &layout, host));
     found.extend(token_key::finding(state, &desired.user, key));
-    found.extend(tmpfiles::rule(desired, host));
-    host::binaries(desired, host, &mut found);
+    found.extend(tmpfiles::rule(desired, &layout, host));
+    found.extend(host::binaries(desired, &layout, host));
     certificates::certificates(desired, key, host, &mut found);
-    files::written(desired, key, node, host, bootstrapped, &mut found);
+    files::written(desired, &layout, key, host, bootstrapped, &mut found);
     found.extend(gateway::files(desired, key, host, bootstrapped));
     host::enabled(desired, key, host, &mut found);
     if bootstrapped {

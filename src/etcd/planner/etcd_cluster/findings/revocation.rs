@@ -1,48 +1,51 @@
 //! Revocation lists that are missing, edited, or behind those of other members.
 
-use formats::pki::revocation::{copy_path, crl_path, list_path, parse};
+use formats::pki::revocation::{list_path, parse};
 
 use crate::{
     etcd_cluster::{
         findings::{Finding, Remedy, drifted},
+        render::layout::Part,
         state::cluster::ClusterState,
     },
-    host::managed::Managed,
+    host::layout::Layout,
     observation::facts::HostFacts,
 };
 
-/// etcd reads its CRL at each handshake, so no repair needs a restart.
-pub(super) fn lists(state: &ClusterState<'_>, host: &HostFacts) -> Vec<Finding> {
+pub(super) fn lists(
+    state: &ClusterState<'_>,
+    layout: &Layout<Part>,
+    host: &HostFacts,
+) -> Vec<Finding> {
     if !state.desired.checks_revocation {
         return Vec::new();
     }
-    let cluster = &state.desired.name;
-    let check = |path: String| Managed::of_root(&path, 0o644).drift(host);
-    let paths = [list_path(cluster), crl_path(cluster), copy_path(cluster)];
-    let mut sentences: Vec<String> = paths.into_iter().filter_map(check).collect();
-    let list = host.files.get(&list_path(cluster));
+    let mut found = Finding::all(layout.differences(Part::RevocationLists, host), Remedy::Prepare);
+    let list = host.files.get(&list_path(&state.desired.name));
     if let Some(own) = list.and_then(|file| file.content.as_deref()).map(parse)
         && !own.is_superset(&state.revoked())
     {
-        sentences
-            .push("the member accepts certificates that other members have revoked".to_owned());
+        let sentence = "the member accepts certificates that other members have revoked";
+        found.push(drifted(sentence.to_owned(), Remedy::Prepare));
     }
-    let finding = |sentence| drifted(sentence, Remedy::Prepare);
-    sentences.into_iter().map(finding).collect()
+    found
 }
 
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
 
-    use formats::pki::revocation::render;
+    use formats::pki::revocation::{copy_path, crl_path, render};
 
     use super::*;
     use crate::{
         etcd_cluster::{
             change::Desired,
             fixture::{desired, key, observed},
-            render::files::fingerprint,
+            render::{
+                files::{InitialState, fingerprint},
+                layout::layout,
+            },
         },
         fixture::written,
         observation::{
@@ -76,7 +79,9 @@ mod tests {
 
     fn count(desired: &Desired, facts: &Observed) -> [usize; 3] {
         ["1", "2", "3"].map(|node| {
-            lists(&ClusterState::new(desired, facts), facts.host(&key(node)).expect("a host")).len()
+            let layout = layout(desired, &key(node), InitialState::Existing, "");
+            let host = facts.host(&key(node)).expect("a host");
+            lists(&ClusterState::new(desired, facts), &layout, host).len()
         })
     }
 

@@ -5,12 +5,13 @@ use crate::{
         change::Desired,
         findings::{Finding, Remedy, drifted},
         names,
+        render::layout::Part,
     },
-    host::managed::Managed,
+    host::layout::Layout,
     observation::facts::HostFacts,
 };
 
-pub(super) fn rule(desired: &Desired, host: &HostFacts) -> Option<Finding> {
+pub(super) fn rule(desired: &Desired, layout: &Layout<Part>, host: &HostFacts) -> Option<Finding> {
     let path = names::tmpfiles_rule(&desired.name);
     let fault = match host.files.get(&path) {
         // Releases that wrote no rule observed neither path, so their facts do not show it to be
@@ -18,7 +19,7 @@ pub(super) fn rule(desired: &Desired, host: &HostFacts) -> Option<Finding> {
         None if host.files.contains_key(names::VENDOR_TMPFILES) => "is missing",
         Some(file) if file.is_edited() => "was edited",
         None | Some(_) => {
-            let sentence = Managed::of_root(&path, 0o644).or_stricter(0).drift_if_created(host)?;
+            let sentence = layout.differences(Part::TmpfilesRule, host).pop()?.into_drift()?;
             return Some(drifted(sentence, Remedy::InstallTmpfilesRule));
         }
     };

@@ -86,7 +86,7 @@ fn prepare(state: &ClusterState<'_>) -> Plan {
             let node = Location::of(state.desired, key);
             plan.blocked.push(Blocker::CannotAdopt { node, why });
         }
-        if lacks_binaries(state.desired, host) {
+        if lacks_binaries(state.desired, key, host) {
             let version = state.desired.version.to_string();
             plan.steps.push(Step::InstallBinaries { node: node(), version });
         }

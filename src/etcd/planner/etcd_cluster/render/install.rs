@@ -11,6 +11,7 @@ use crate::{
             defragmentation,
             files::{InitialState, files, files_to_join},
             gateway,
+            layout::{Part, layout, user},
             revocation::{self, revocation_timer},
             running::running_config,
         },
@@ -23,47 +24,23 @@ use crate::{
     },
     host::{
         item::Item,
+        layout::Query,
         rendered_file::{RenderedFile, sha256, unit_path},
     },
     name::NodeKey,
     observation::observed::Observed,
-    release::binaries::STEP_LINK,
 };
 
 /// The prerequisites for installing binaries and certificates. `root` is the root certificate of
 /// the CA.
 pub fn prepared(desired: &Desired, key: &NodeKey, root: &str) -> Vec<Item> {
-    let mut items = vec![user(desired)];
-    items.extend(
-        desired
-            .shared_directories()
-            .into_iter()
-            .map(|(path, mode)| Item::SharedDirectory { path: path.to_owned(), mode }),
-    );
-    items.push(tmpfiles_rule(desired));
-    items.extend(data(desired, key));
-    items.extend(desired.issuer.items(root));
-    let roots = &desired.trusted_roots;
-    let bundle = roots.path(&desired.name).zip(roots.bundle());
-    items.extend(bundle.map(|(path, text)| Item::File(RenderedFile::public(path, text))));
-    let link = |path| Item::Link { path, target: desired.trusted_path(), is_courtesy: true };
-    items.extend(root_links(desired).map(link));
-    items.push(Item::TimerHelper);
-    items
+    let layout = layout(desired, key, InitialState::Existing, root);
+    layout.items(&[Part::TmpfilesRule, Part::Prerequisites])
 }
 
-/// Conventional names of the trusted roots, for operators and other tools. With two CAs on a host,
-/// the last one installed wins.
-pub fn root_links(desired: &Desired) -> [String; 3] {
-    let directory = &desired.directories.certificates;
-    ["root_ca.crt", "peer-ca.crt", "client-ca.crt"].map(|name| format!("{directory}/{name}"))
-}
-
-/// The links to the binaries that operators use.
-pub fn tool_links(desired: &Desired) -> [String; 3] {
-    let (link, _) = desired.binary_link();
-    let (directory, _) = link.rsplit_once('/').unwrap_or_default();
-    [format!("{directory}/etcdctl"), format!("{directory}/etcdutl"), STEP_LINK.to_owned()]
+/// The paths to observe on the host of a node.
+pub fn queries(desired: &Desired, key: &NodeKey) -> Vec<Query> {
+    layout(desired, key, InitialState::Existing, "").queries()
 }
 
 /// Drops the default `data_dir` from `items` if it belongs to an old member of a migration.
@@ -80,19 +57,9 @@ pub fn spare_old_directory(
     }
 }
 
-/// Keeps systemd-tmpfiles from changing the directory that holds the members' data.
-///
-/// Flatcar ships `d /var/lib/etcd 0700 etcd etcd`, which is applied at every boot and locks out
-/// members that run as another user. Of several `d` lines for one path, only the one in the file
-/// whose name sorts first is applied (tmpfiles.d(5)). This one sets no mode or owner, so a
-/// directory that existed before the cluster keeps its own.
-pub fn tmpfiles_rule(desired: &Desired) -> Item {
-    let content = format!(
-        "# Written by terraform-provider-etcd. Overrides rules that would lock members out of \
-         their data at boot.\nd {} - - - -\n",
-        names::HOME
-    );
-    Item::File(RenderedFile::public(names::tmpfiles_rule(&desired.name), content))
+/// The rule of systemd-tmpfiles alone, for a host that has the other prerequisites.
+pub fn tmpfiles_rule(desired: &Desired, key: &NodeKey) -> Vec<Item> {
+    layout(desired, key, InitialState::Existing, "").items(&[Part::TmpfilesRule])
 }
 
 /// The prerequisites for a takeover. The shared data directory is skipped, because the member's
@@ -185,23 +152,26 @@ pub fn written_without_restart(
 
 /// The units to enable on a node, each with its target.
 pub fn units(desired: &Desired, key: &NodeKey) -> Vec<(String, &'static str)> {
-    let timers = timers(desired).map(|timer| (timer, "timers.target"));
-    let timers = timers.into_iter().filter(|_| desired.has_timers);
-    let member = (names::unit(&desired.name, key), "multi-user.target");
-    let [timer, _] = defragmentation::units(&desired.name);
-    let configured = desired.defragmentation_hour.map(|_| (timer, "timers.target"));
-    let units = std::iter::once(member).chain(timers);
-    let revocation = revocation_timer(desired).map(|timer| (timer, "timers.target"));
-    units.chain(configured).chain(revocation).collect()
+    let mut timers = Vec::new();
+    if desired.has_timers {
+        timers.extend(renewal_timers(desired));
+    }
+    if desired.defragmentation_hour.is_some() {
+        let [timer, _] = defragmentation::units(&desired.name);
+        timers.push(timer);
+    }
+    timers.extend(revocation_timer(desired));
+    let mut units = vec![(names::unit(&desired.name, key), "multi-user.target")];
+    units.extend(timers.into_iter().map(|timer| (timer, "timers.target")));
+    units
 }
 
 /// Timers that must be stopped and disabled.
 pub fn idle_timers(desired: &Desired) -> Vec<String> {
-    let timers = timers(desired).into_iter();
-    timers.filter(|_| !desired.has_timers).collect()
+    if desired.has_timers { Vec::new() } else { renewal_timers(desired).into() }
 }
 
-fn timers(desired: &Desired) -> [String; 3] {
+fn renewal_timers(desired: &Desired) -> [String; 3] {
     Role::ALL.map(|role| format!("{}.timer", names::renewal(&desired.name, role.as_str())))
 }
 
@@ -220,11 +190,6 @@ pub fn ownership_transfer(desired: &Desired, key: &NodeKey) -> Vec<Item> {
     let token_key = desired.is_password_only.then(|| owned(desired.token_key_path(key), KEY_MODE));
     let items = data(desired, key).into_iter().chain(pairs);
     items.chain(token_key).chain(written(desired, key, InitialState::Existing)).collect()
-}
-
-/// The user that members run as.
-pub fn user(desired: &Desired) -> Item {
-    Item::User { name: desired.user.clone(), home: names::HOME, group: names::GROUP }
 }
 
 /// The directories for the data of a member.

@@ -5,6 +5,7 @@ pub(crate) mod defragmentation;
 pub(crate) mod files;
 pub(crate) mod gateway;
 pub(crate) mod install;
+pub(crate) mod layout;
 pub(crate) mod proxy;
 pub(crate) mod restoration;
 pub(crate) mod revocation;

@@ -12,16 +12,13 @@ use host::proto::{
 use planner::{
     config::address,
     etcd_cluster::{
-        ClusterState, Departure, Desired, GatewayFiles, InitialState, Observed, Reach, Role, Trust,
-        added, admitted, copies::are_needed, defragmentation_units, election_wait, files,
-        kept_stem, names, old_data_paths, other_trusted_roots, peer_ports, revocation_timer,
-        root_links, tool_links, without_data,
+        ClusterState, Departure, Desired, Observed, Reach, Role, Trust, added, admitted,
+        copies::are_needed, defragmentation_units, election_wait, kept_stem, names,
+        other_trusted_roots, peer_ports, queries, revocation_timer, without_data,
     },
-    host::{debian_package, disk_space},
+    host::disk_space,
     name::NodeKey,
     observation::facts::Fact,
-    release::version,
-    revocation,
 };
 use runtime::diagnostics::HostError;
 use tokio::time::{Instant, sleep};
@@ -33,6 +30,7 @@ use crate::remote::{
     copies::{self, Buckets},
     facts::{Facts, from_response, with_records},
     hosts::{Hosts, observe_hosts},
+    requests::file_queries,
 };
 
 /// The timeout for a former member that is already known to be down.
@@ -445,7 +443,7 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
         names: desired.peer_names(key),
         reasons: vec![names::unit(&desired.name, key)],
         listeners: vec![listeners(desired, key)],
-        files: file_queries(desired, key),
+        files: file_queries(queries(desired, key)),
         peers: others.map(|(_, node)| node.address.to_string()).collect(),
         units: std::iter::once(names::unit(&desired.name, key))
             .chain(renewals)
@@ -470,54 +468,6 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
             .collect(),
         ..ObserveRequest::default()
     }
-}
-
-fn file_queries(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
-    let plain = |path: String| FileQuery { path, content: false };
-
-    let binaries = names::binaries(&desired.version);
-    let mut queries = vec![
-        plain(desired.issuer.root_path()),
-        FileQuery { path: desired.issuer.file_path(), content: true },
-        plain(format!("/opt/step/{}/step", version::STEP)),
-        plain(names::kept(&desired.name, &desired.version)),
-        plain(names::tmpfiles_rule(&desired.name)),
-        plain(names::VENDOR_TMPFILES.to_owned()),
-        plain(debian_package::PURGE_SCRIPT.to_owned()),
-    ];
-    queries.extend(data(desired, key));
-    let ancestors = desired.disks.ancestors().chain(desired.ancestors_of_directories());
-    queries.extend(ancestors.map(|(_, path)| plain(path.to_owned())));
-    queries.extend(["etcd", "etcdctl", "etcdutl"].map(|name| plain(format!("{binaries}/{name}"))));
-    queries.extend(desired.change.former_version.as_ref().map(names::etcdutl).map(plain));
-    let directories = desired.shared_directories().into_iter().map(|(path, _)| path.to_owned());
-    let mut of_binaries = names::binary_directories(&desired.version);
-    of_binaries.push(desired.binary_link().0);
-    queries.extend(directories.chain(of_binaries).map(plain));
-    queries.extend(root_links(desired).into_iter().chain(tool_links(desired)).map(plain));
-    if desired.migration.joins() {
-        queries.extend(old_data_paths().map(plain));
-    }
-    queries.push(plain(names::joining(&desired.name, key)));
-    queries.extend(desired.trusted_roots.path(&desired.name).map(plain));
-    queries.extend((desired.trust != Trust::Issuer).then(|| plain(desired.trusted_path())));
-    // Even without the gateway, because an interrupted apply may have enabled it.
-    let gateway = GatewayFiles::paths(desired, key);
-    queries.extend([gateway.anchors, gateway.identity].map(plain));
-    queries.push(plain(desired.token_key_path(key)));
-    if desired.checks_revocation {
-        let name = &desired.name;
-        queries.extend([revocation::crl_path(name), revocation::copy_path(name)].map(plain));
-        queries.push(FileQuery { path: revocation::list_path(name), content: true });
-    }
-    let written = files(desired, key, &desired.nodes[key], InitialState::Existing);
-    queries.extend(written.into_iter().map(|file| FileQuery { path: file.path, content: true }));
-    let [defragmentation, _] = defragmentation_units(&desired.name);
-    if desired.defragmentation_hour.is_none() {
-        // It may remain from an earlier configuration.
-        queries.push(plain(format!("/etc/systemd/system/{defragmentation}")));
-    }
-    queries
 }
 
 fn certificate_queries(desired: &Desired, key: &NodeKey) -> Vec<CertificateQuery> {

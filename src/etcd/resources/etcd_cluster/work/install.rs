@@ -39,7 +39,7 @@ impl ClusterWork<'_> {
     }
 
     pub(super) async fn install_tmpfiles_rule(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        let request = self.request(vec![cluster::tmpfiles_rule(self.desired)]);
+        let request = self.request(cluster::tmpfiles_rule(self.desired, key));
         self.write_with_note(key, Note::Nothing, request).await?;
         Ok(Ensure::Added)
     }

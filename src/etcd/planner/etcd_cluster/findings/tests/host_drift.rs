@@ -4,6 +4,7 @@ use expect_test::expect;
 
 use super::*;
 use crate::observation::observed::Observed;
+use crate::release::{archive::Project, binaries::binary_directories};
 
 #[test]
 fn finds_inaccessible_binaries_and_directories() {
@@ -54,7 +55,7 @@ fn finds_inaccessible_binaries_and_directories() {
     let older = |observed: &mut Observed| {
         let directories = names::DIRECTORIES.map(|(path, _)| path.to_owned()).into_iter();
         let host = host_mut(observed, "2");
-        for path in directories.chain(names::binary_directories(&desired(3).spec.version)) {
+        for path in directories.chain(binary_directories(Project::Etcd, &desired(3).spec.version)) {
             assert!(host.files.remove(&path).is_some(), "{path}");
         }
     };

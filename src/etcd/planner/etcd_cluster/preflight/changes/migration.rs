@@ -19,12 +19,6 @@ use crate::{
     },
 };
 
-/// Paths that show that an old member keeps its data in the default `data_dir`: those of kubeadm
-/// and of the packages.
-pub fn old_data_paths() -> [String; 2] {
-    ["member", "default/member"].map(|path| format!("{}/{path}", names::HOME))
-}
-
 /// Checks the creation of a cluster that joins another.
 pub(crate) fn check_creation(_: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
@@ -109,7 +103,7 @@ fn check_directories(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
         let Some(host) = state.host(key) else {
             continue;
         };
-        let mut paths = old_data_paths().into_iter();
+        let mut paths = names::old_data_paths().into_iter();
         let Some(path) = paths.find(|path| host.files.contains_key(path)) else {
             continue;
         };

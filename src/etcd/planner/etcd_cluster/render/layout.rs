@@ -1,0 +1,155 @@
+//! What a cluster keeps on the host of a member (see [`crate::host::layout`]).
+
+use formats::pki::revocation::{copy_path, crl_path, list_path};
+
+use crate::{
+    etcd_cluster::{
+        change::Desired,
+        names,
+        render::{
+            defragmentation,
+            files::{InitialState, files},
+            gateway::GatewayFiles,
+        },
+        spec::trust::Trust,
+    },
+    host::{
+        debian_package,
+        item::Item,
+        layout::{Entry, Layout, Rule},
+        rendered_file::{RenderedFile, unit_path},
+    },
+    name::NodeKey,
+    release::{
+        archive::Project,
+        binaries::{STEP_LINK, binary_directories, step_binary},
+    },
+};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Part {
+    /// What binaries and certificates need: the user, the directories and the CA's files.
+    Prerequisites,
+    /// A member restarts if it runs another binary than the installed one.
+    Binaries,
+    /// See [`tmpfiles_rule`].
+    TmpfilesRule,
+    /// etcd reads its CRL at each handshake, so no repair needs a restart.
+    RevocationLists,
+    /// The configuration file and the units. A member restarts if an option or its binary changes.
+    MemberFiles,
+}
+
+/// `root_pem` is the CA's root certificate, which only the installation of the prerequisites needs.
+pub(crate) fn layout(
+    desired: &Desired,
+    key: &NodeKey,
+    phase: InitialState,
+    root_pem: &str,
+) -> Layout<Part> {
+    let name = &desired.name;
+    let version = &desired.version;
+    let paths = desired.paths(key);
+    let mut layout = Layout::new(names::owner(name));
+    layout.add(Part::Prerequisites, [Entry::without_path(user(desired)), Entry::timer_helper()]);
+
+    // The content of the CA's files depends on the root, so the findings compare fingerprints.
+    let intact = |file| Entry::file(file).rule(Rule::Intact);
+    let [root, issuer] = desired.issuer.files(root_pem);
+    layout.add(Part::Prerequisites, [intact(root), intact(issuer).with_content()]);
+    layout.add(Part::Binaries, [Entry::binary(step_binary())]);
+    layout.observe([names::kept(name, version)]);
+    let rule = Entry::file(tmpfiles_rule(desired)).rule(Rule::IntactIfCreated).or_stricter(0);
+    layout.add(Part::TmpfilesRule, [rule]);
+    layout.observe([names::VENDOR_TMPFILES, debian_package::PURGE_SCRIPT]);
+
+    layout.observe(paths.contents());
+    let data_directory = |path| Entry::data_directory(path, &desired.user, names::GROUP);
+    layout.add(Part::Prerequisites, paths.directories().into_iter().map(data_directory));
+    let ancestors = desired.disks.ancestors().chain(desired.ancestors_of_directories());
+    layout.observe(ancestors.map(|(_, path)| path));
+
+    let binary = |name| Entry::binary(format!("{}/{name}", names::binaries(version)));
+    layout.add(Part::Binaries, ["etcd", "etcdctl", "etcdutl"].map(binary));
+    layout.observe(desired.change.former_version.as_ref().map(names::etcdutl));
+    for (path, mode) in desired.shared_directories() {
+        layout.add(Part::Prerequisites, [Entry::shared_directory(path, mode)]);
+    }
+    let directories = binary_directories(Project::Etcd, version);
+    layout.add(Part::Binaries, directories.into_iter().map(Entry::binary_directory));
+
+    let (link, target) = desired.binary_link();
+    layout.add(Part::Binaries, [Entry::at(link).rule(Rule::LinkTo(target))]);
+    layout.add(Part::Prerequisites, root_links(desired));
+    layout.add(Part::Binaries, tool_links(desired));
+    if desired.migration.joins() {
+        layout.observe(names::old_data_paths());
+    }
+    layout.observe([names::joining(name, key)]);
+
+    let roots = &desired.trusted_roots;
+    if let Some((path, bundle)) = roots.path(name).zip(roots.bundle()) {
+        layout.add(Part::Prerequisites, [intact(RenderedFile::public(path, bundle))]);
+    }
+    if desired.trust != Trust::Issuer {
+        layout.observe([desired.trusted_path()]);
+    }
+    // The helper derives these on the host. They are observed even if they are not configured,
+    // because an interrupted apply may have written them.
+    let gateway = GatewayFiles::paths(desired, key);
+    layout.observe([gateway.anchors, gateway.identity, desired.token_key_path(key)]);
+    if desired.checks_revocation {
+        let list = |path| Entry::at(path).rule(Rule::Intact);
+        layout.add(Part::RevocationLists, [crl_path(name), copy_path(name)].map(list));
+        layout.add(Part::RevocationLists, [list(list_path(name)).with_content()]);
+    }
+
+    // Whether a difference needs a restart depends on the option, so the findings compare these.
+    let member_file = |file| Entry::file(file).rule(Rule::Custom).with_content();
+    let member_files = files(desired, key, &desired.nodes[key], phase);
+    layout.add(Part::MemberFiles, member_files.into_iter().map(member_file));
+    if desired.defragmentation_hour.is_none() {
+        // It may remain from an earlier configuration.
+        let [timer, _] = defragmentation::units(name);
+        layout.observe([unit_path(&timer)]);
+    }
+    layout
+}
+
+/// The user that members run as.
+pub fn user(desired: &Desired) -> Item {
+    Item::User { name: desired.user.clone(), home: names::HOME, group: names::GROUP }
+}
+
+/// Conventional names of the trusted roots, for operators and other tools. With two CAs on a host,
+/// the last one installed wins.
+fn root_links(desired: &Desired) -> [Entry; 3] {
+    ["root_ca.crt", "peer-ca.crt", "client-ca.crt"].map(|name| {
+        let path = format!("{}/{name}", desired.directories.certificates);
+        let entry = Entry::at(&path).rule(Rule::NotDeleted);
+        entry.installs(Item::Link { path, target: desired.trusted_path(), is_courtesy: true })
+    })
+}
+
+/// The links to the binaries that operators use.
+fn tool_links(desired: &Desired) -> [Entry; 3] {
+    let (link, _) = desired.binary_link();
+    let (directory, _) = link.rsplit_once('/').unwrap_or_default();
+    [format!("{directory}/etcdctl"), format!("{directory}/etcdutl"), STEP_LINK.to_owned()]
+        .map(|path| Entry::at(path).rule(Rule::NotDeleted))
+}
+
+/// Keeps systemd-tmpfiles from changing the directory that holds the members' data.
+///
+/// Flatcar ships `d /var/lib/etcd 0700 etcd etcd`, which is applied at every boot and locks out
+/// members that run as another user. Of several `d` lines for one path, only the one in the file
+/// whose name sorts first is applied (tmpfiles.d(5)). This one sets no mode or owner, so a
+/// directory that existed before the cluster keeps its own.
+fn tmpfiles_rule(desired: &Desired) -> RenderedFile {
+    let content = format!(
+        "# Written by terraform-provider-etcd. Overrides rules that would lock members out of \
+         their data at boot.\nd {} - - - -\n",
+        names::HOME
+    );
+    RenderedFile::public(names::tmpfiles_rule(&desired.name), content)
+}
