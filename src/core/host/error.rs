@@ -84,7 +84,7 @@ pub enum Error {
         /// The methods that the server offers.
         accepted: Vec<&'static str>,
         /// The server disconnected, so some identities may not have been tried.
-        is_cut: bool,
+        was_disconnected: bool,
         /// The server rejected a usable credential, so the cause may be on the host.
         was_rejected: bool,
         sent_password: bool,
@@ -406,7 +406,9 @@ impl Error {
     /// their keys and their sudo rules are not in place yet.
     pub fn may_be_booting(&self) -> bool {
         match self {
-            Self::Login { was_rejected, is_cut, .. } => *was_rejected || *is_cut,
+            Self::Login { was_rejected, was_disconnected, .. } => {
+                *was_rejected || *was_disconnected
+            }
             Self::Start { refusal, .. } => matches!(
                 refusal,
                 Refusal::Booting
@@ -530,18 +532,18 @@ impl Error {
                  and no id_ed25519, id_ecdsa or id_rsa in ~/.ssh."
                     .to_owned()
             }
-            Self::Login { is_cut: false, was_rejected: false, .. } => {
+            Self::Login { was_disconnected: false, was_rejected: false, .. } => {
                 "no credential reached the server. Fix the problem with the key or agent named \
                  above, or set private_key_file to another key."
                     .to_owned()
             }
-            Self::Login { host, user, accepted, is_cut, .. } => {
+            Self::Login { host, user, accepted, was_disconnected, .. } => {
                 let accepted = if accepted.is_empty() {
                     String::new()
                 } else {
                     format!(" The server offers these methods: {}.", accepted.join(", "))
                 };
-                let cut = if *is_cut {
+                let cut = if *was_disconnected {
                     " The server disconnected early. If the agent holds more keys than \
                      MaxAuthTries allows, select one by setting private_key_file to its public key."
                 } else {

@@ -54,7 +54,7 @@ impl Rejections {
         let turn = has_password.then_some(turn);
         let result = attempt.await;
         if let Err(
-            error @ (Error::Login { was_rejected: true, is_cut: false, .. }
+            error @ (Error::Login { was_rejected: true, was_disconnected: false, .. }
             | Error::Login { sent_password: true, .. }
             | Error::Start { refusal: Refusal::SudoPasswordWrong, .. }),
         ) = &result

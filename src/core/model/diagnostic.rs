@@ -169,7 +169,7 @@ impl Diagnostics {
     }
 
     /// Drops the diagnostics at these attributes, which have already been reported in another way.
-    pub fn leave_out(&mut self, attributes: &[AttributeName]) {
+    pub fn remove_at_attributes(&mut self, attributes: &[AttributeName]) {
         let is_reported = |path: &Path| attributes.iter().any(|name| path.is_in(*name));
         self.0.retain(|diagnostic| !is_reported(&diagnostic.path));
     }

@@ -115,7 +115,7 @@ impl Path {
     /// entry of a map. With a deeper path, or with that of a block, Core points at the whole
     /// resource.
     #[must_use]
-    pub fn in_source(mut self) -> Self {
+    pub fn nearest_in_source(mut self) -> Self {
         let is_key = |segment: &Segment| matches!(segment, Segment::Key(_));
         if let Some(position) = self.0.iter().position(is_key) {
             self.0.truncate(position + 1);

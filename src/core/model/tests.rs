@@ -137,7 +137,7 @@ fn reports_every_number_that_is_not_whole() {
 
 #[test]
 fn points_at_a_line_that_core_can_find() {
-    let shown = |path: crate::Path| path.in_source().to_string();
+    let shown = |path: crate::Path| path.nearest_in_source().to_string();
     assert_eq!(shown(Thing::BACKUP.into()), "backup.host");
     assert_eq!(shown(Thing::BACKUP.member(Place::PORT)), "backup.port");
     assert_eq!(shown(Thing::PLACES.key("a").member(Place::PORT)), "places[\"a\"]");

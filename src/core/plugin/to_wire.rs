@@ -67,7 +67,8 @@ pub(crate) fn diagnostics(diagnostics: Diagnostics) -> Vec<tfplugin5::Diagnostic
         .into(),
         summary: printable(&Cli::current().adapt(&diagnostic.summary)),
         detail: printable(&Cli::current().adapt(&diagnostic.detail())),
-        attribute: (diagnostic.path != Path::NONE).then(|| path(&diagnostic.path.in_source())),
+        attribute: (diagnostic.path != Path::NONE)
+            .then(|| path(&diagnostic.path.nearest_in_source())),
     };
     diagnostics.0.into_iter().map(to_wire).collect()
 }

@@ -59,7 +59,7 @@ pub fn ready<C>(setup: &Setup<C>) -> Result<Arc<C>, Diagnostics> {
 }
 
 /// The unchanged object, with a warning if the provider configuration is unknown.
-pub fn not_read<C, M: State>(setup: &Setup<C>, current: Current<M>) -> Outcome<M> {
+pub fn skip_refresh<C, M: State>(setup: &Setup<C>, current: Current<M>) -> Outcome<M> {
     let mut diagnostics = Diagnostics::new();
     if matches!(setup, Setup::Unknown) {
         diagnostics.warning(

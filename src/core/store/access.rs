@@ -8,7 +8,7 @@ use formats::backup::{
 };
 use tokio::{sync::mpsc, task::spawn_blocking};
 
-use crate::{Bucket, Error, ErrorKind, Opened, backup::recipients, seal};
+use crate::{Bucket, DecryptingReader, Error, ErrorKind, backup::recipients, seal};
 
 const MAX_RULES_BYTES: u64 = 64 << 20;
 
@@ -48,7 +48,7 @@ pub async fn open_rules(record: &Record, identity: String) -> Result<Rules, Erro
     drop(sender);
     let reading = spawn_blocking(move || {
         let mut text = String::new();
-        Opened::new(pieces, &identity)?
+        DecryptingReader::new(pieces, &identity)?
             .take(MAX_RULES_BYTES)
             .read_to_string(&mut text)
             .map_err(|_| damaged())?;

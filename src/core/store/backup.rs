@@ -18,7 +18,7 @@ use crate::{
 /// The destinations of a backup. At least one must be set.
 #[derive(Clone, Copy, Debug)]
 #[allow(missing_docs, reason = "some names need no explanation")]
-pub struct Places<'a> {
+pub struct Destinations<'a> {
     pub bucket: Option<&'a Bucket>,
     /// The cluster's folder in the bucket, with a trailing slash.
     pub folder: &'a str,
@@ -26,7 +26,7 @@ pub struct Places<'a> {
     pub directory: Option<&'a Directory>,
 }
 
-impl Places<'_> {
+impl Destinations<'_> {
     /// The location of a backup: in the bucket if there is one, else in the directory.
     pub fn path(&self, name: &BackupName) -> String {
         match (self.bucket, self.directory) {
@@ -72,7 +72,7 @@ pub struct Written {
 /// that are known in advance, including the expected size and the compression. `credentials` are
 /// for KMS. After an error, no destination has a backup with this name.
 pub async fn back_up(
-    places: Places<'_>,
+    places: Destinations<'_>,
     schedule: &str,
     encryption: &Encryption,
     credentials: Option<&Credentials>,

@@ -28,7 +28,7 @@ mod sealed;
 pub mod web;
 
 pub use access::open_rules;
-pub use backup::{Places, Written, back_up};
+pub use backup::{Destinations, Written, back_up};
 pub use bucket::{Bucket, Created, Deleted};
 pub use catalogue::{MAX_MANIFEST_BYTES, newest_point};
 pub use checked::{Checked, Content, WithChecksum, trailer};
@@ -45,6 +45,6 @@ pub use passphrase::{InvalidPassphrase, check_passphrase, passphrase_id, protect
 pub use proxy::check_proxy;
 pub use salted::Salted;
 pub use sealed::{
-    InvalidRecipient, Opened, Pieces, Transient, check_identity, check_recipients, copy_in_pieces,
-    seal,
+    ChunkReader, DecryptingReader, InvalidRecipient, Transient, check_identity, check_recipients,
+    copy_in_chunks, seal,
 };

@@ -178,20 +178,20 @@ impl Write for Parts {
 }
 
 /// A blocking reader over a channel of chunks. An error ends the stream.
-pub struct Pieces<P = Vec<u8>> {
+pub struct ChunkReader<P = Vec<u8>> {
     from: mpsc::Receiver<io::Result<P>>,
     piece: P,
     read: usize,
 }
 
-impl<P: Default> Pieces<P> {
+impl<P: Default> ChunkReader<P> {
     /// Wraps the receiving end of the channel.
     pub fn new(pieces: mpsc::Receiver<io::Result<P>>) -> Self {
         Self { from: pieces, piece: P::default(), read: 0 }
     }
 }
 
-impl<P: AsRef<[u8]>> Read for Pieces<P> {
+impl<P: AsRef<[u8]>> Read for ChunkReader<P> {
     fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
         while self.read == self.piece.as_ref().len() {
             match self.from.blocking_recv() {
@@ -211,7 +211,7 @@ impl<P: AsRef<[u8]>> Read for Pieces<P> {
 }
 
 /// Passes `content` to `sink` in pieces, until it ends or `sink` returns `false`. Blocks.
-pub fn copy_in_pieces(
+pub fn copy_in_chunks(
     mut content: impl Read,
     mut sink: impl FnMut(Vec<u8>) -> bool,
 ) -> io::Result<()> {
@@ -226,16 +226,16 @@ pub fn copy_in_pieces(
 }
 
 /// A blocking reader that decrypts a file as it arrives, and decompresses it if it is compressed.
-pub struct Opened(Box<dyn Read + Send>);
+pub struct DecryptingReader(Box<dyn Read + Send>);
 
-impl Opened {
+impl DecryptingReader {
     /// Starts decrypting with `identities`, the content of an identity file. Fails if none of them
     /// matches, or if it is not an `age` file.
     pub fn new(
         pieces: mpsc::Receiver<io::Result<Vec<u8>>>,
         identities: &str,
     ) -> Result<Self, Error> {
-        let content = decompressed(Self::decrypt(Pieces::new(pieces), identities)?);
+        let content = decompressed(Self::decrypt(ChunkReader::new(pieces), identities)?);
         content.map(Self).map_err(|error| {
             Error::new(ErrorKind::Damaged, "decrypting the backup", error.to_string())
         })
@@ -247,7 +247,7 @@ impl Opened {
         key: &FileKey,
     ) -> io::Result<Self> {
         let key = std::iter::once(key as &dyn age::Identity);
-        let opened = Decryptor::new(Pieces::new(pieces)).and_then(|file| file.decrypt(key));
+        let opened = Decryptor::new(ChunkReader::new(pieces)).and_then(|file| file.decrypt(key));
         let opened = opened.map_err(|error| io::Error::other(error.to_string()))?;
         decompressed(opened).map(Self)
     }
@@ -276,7 +276,7 @@ impl Opened {
     }
 }
 
-impl Read for Opened {
+impl Read for DecryptingReader {
     fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
         self.0.read(bytes)
     }
@@ -318,7 +318,8 @@ mod tests {
             sender.blocking_send(Ok(part)).expect("room for all");
         }
         drop(sender);
-        let mut opened = Opened::new(receiver, identity).map_err(|error| error.to_string())?;
+        let mut opened =
+            DecryptingReader::new(receiver, identity).map_err(|error| error.to_string())?;
         let mut content = Vec::new();
         opened.read_to_end(&mut content).map_err(|error| error.to_string())?;
         Ok(content)

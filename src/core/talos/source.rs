@@ -5,7 +5,7 @@ use formats::backup::{
     talos::{Address, Histories, Selection},
 };
 use futures::future::join_all;
-use store::{ErrorKind, Places, Written};
+use store::{Destinations, ErrorKind, Written};
 use tokio::sync::mpsc;
 
 use crate::{Api, Error, api::Voter};
@@ -28,7 +28,7 @@ impl Source {
         api: Api,
         addresses: &[Address],
         id: &str,
-        places: Places<'_>,
+        places: Destinations<'_>,
     ) -> Result<Self, Error> {
         // The histories are read before the probes, so that no concurrent backup can have recorded
         // a later position than the probes.
@@ -66,7 +66,7 @@ impl Source {
     /// gets the size of each chunk.
     pub async fn back_up(
         &self,
-        mut places: Places<'_>,
+        mut places: Destinations<'_>,
         schedule: &str,
         (encryption, credentials): (&Encryption, Option<&Credentials>),
         draft: Manifest,

@@ -18,7 +18,7 @@ use planner::{
 use provisioner::token::Signer;
 use runtime::{session::Session, setup};
 
-use crate::{download::Downloads, state_index::InState};
+use crate::{download::Downloads, state_index::StateIndex};
 
 /// The keys of external CAs that this run has decrypted, which is slow by design: by root,
 /// provisioner and password.
@@ -37,7 +37,7 @@ pub(crate) struct Context {
     /// The resources that this run has planned or created.
     pub(crate) names: Names,
     /// The objects in the state that this run has encountered.
-    pub(crate) in_state: InState,
+    pub(crate) in_state: StateIndex,
     /// The errors of the hosts that a refresh found with another key than their `host_key`.
     pub(crate) wrong_keys: Mutex<HashMap<(String, HostKey), Diagnostic>>,
     pub(crate) dead_hosts: Mutex<Reported>,

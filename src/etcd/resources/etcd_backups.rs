@@ -4,7 +4,7 @@ use futures::future::{BoxFuture, join_all};
 use model::{Attr, Diagnostic, Diagnostics, List, Model, Schema};
 use planner::{
     backup::{
-        BackupName, ClusterIdentity, Lineage, Manifest, Rehearsed, S3Place, delta::Window,
+        BackupName, ClusterIdentity, Lineage, Manifest, RestoreTestResult, S3Place, delta::Window,
         etcd_ansible, folder, near_misses,
     },
     config::descriptions::AWS_CREDENTIALS,
@@ -193,10 +193,10 @@ async fn find(config: &Config) -> Result<Config, Diagnostic> {
             taken_at: time(name.taken_s),
             size: size(*bytes),
             rehearsed_at: match rehearsed {
-                Some(Rehearsed::At(at_s)) => time(*at_s),
+                Some(RestoreTestResult::At(at_s)) => time(*at_s),
                 _ => Attr::Null,
             },
-            rehearsal_failed: (rehearsed == Some(&Rehearsed::Failed)).into(),
+            rehearsal_failed: (rehearsed == Some(&RestoreTestResult::Failed)).into(),
             revision_at_least: described
                 .and_then(|details| details.revision_at_least.cloned())
                 .into(),

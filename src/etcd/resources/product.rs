@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, atomic::AtomicBool};
 
 use model::Diagnostics;
 use planner::config::endpoint::check_base;
-use runtime::{session::Session, ssh::at_home};
+use runtime::{session::Session, ssh::expand_home};
 use tf_plugin::{
     Typed,
     provider::{Action, DataSource, Function, ListResource, Resource},
@@ -30,7 +30,7 @@ use crate::{
     etcd_status::EtcdStatus,
     etcd_step_ca::EtcdStepCa,
     on_hosts::HostResource,
-    state_index::InState,
+    state_index::StateIndex,
 };
 
 /// The resources, data sources and actions for etcd.
@@ -67,7 +67,7 @@ impl Etcd {
         diagnostics: &mut Diagnostics,
     ) {
         let download = &config.download.or_default();
-        let cache = download.cache.as_deref().map(at_home);
+        let cache = download.cache.as_deref().map(expand_home);
         self.shared.configure(session.map(|session| {
             Context {
                 session,
@@ -77,7 +77,7 @@ impl Etcd {
                 state_name: read_state_name(config),
                 has_refreshed: AtomicBool::new(false),
                 names: Names::default(),
-                in_state: InState::default(),
+                in_state: StateIndex::default(),
                 wrong_keys: Mutex::default(),
                 dead_hosts: Mutex::default(),
                 signers: Signers::default(),

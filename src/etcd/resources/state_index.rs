@@ -22,7 +22,7 @@ const CONCURRENT_PLANS: Duration = Duration::from_secs(10);
 
 /// The objects in the state.
 #[derive(Debug, Default)]
-pub(crate) struct InState {
+pub(crate) struct StateIndex {
     /// The owner name and the state, by ID. Objects on different hosts can have the same name.
     objects: Mutex<BTreeMap<String, (String, Common)>>,
     /// The IDs of the objects whose removal is planned.
@@ -31,7 +31,7 @@ pub(crate) struct InState {
     moved: Mutex<BTreeSet<String>>,
 }
 
-impl InState {
+impl StateIndex {
     /// Records an object that Core has in its state.
     pub(crate) fn note(&self, owner: String, state: &Common) {
         if let Some(id) = state.id.cloned() {
@@ -115,7 +115,7 @@ mod tests {
 
     #[test]
     fn only_the_object_with_the_same_id_is_replaced() {
-        let objects = InState::default();
+        let objects = StateIndex::default();
         let with = |id: &str| -> Facts {
             let host = HostFacts {
                 owner: Some(OwnerFact { id: id.to_owned(), ..OwnerFact::default() }),
@@ -141,7 +141,7 @@ mod tests {
     async fn objects_removed_by_the_same_run_do_not_remain() {
         let ids =
             |ids: &[&str]| -> BTreeSet<String> { ids.iter().map(ToString::to_string).collect() };
-        let objects = InState::default();
+        let objects = StateIndex::default();
         objects.leaves("cluster");
         let stay = objects.stay("ca", ids(&["cluster", "other"])).await;
         assert_eq!(stay, ids(&["other"]));

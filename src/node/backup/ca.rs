@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use aws_lc_rs::digest::{SHA256, digest};
 use formats::backup::{Job, Manifest, Secrets};
-use store::Places;
+use store::Destinations;
 use tokio::sync::mpsc;
 
 use super::{
@@ -50,7 +50,8 @@ pub(super) async fn attempt(
         Err(failed) if bucket.is_some() => (None, vec![local_copy_skipped_warning(&failed)]),
         Err(failed) => return Err(failed),
     };
-    let places = Places { bucket: bucket.as_ref(), folder: &folder, directory: directory.as_ref() };
+    let places =
+        Destinations { bucket: bucket.as_ref(), folder: &folder, directory: directory.as_ref() };
     let done = |text: String, place: String, is_ours| CompletedBackup {
         text,
         taken_ms,

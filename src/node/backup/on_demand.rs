@@ -1,7 +1,7 @@
 //! Takes and lists the backups of an installed schedule for the CLI.
 
 use formats::{
-    backup::{BucketCopy, Catalogue, ClusterIdentity, Rehearsed, talos::emptied_cluster},
+    backup::{BucketCopy, Catalogue, ClusterIdentity, RestoreTestResult, talos::emptied_cluster},
     name::Name,
 };
 use tokio::runtime::Handle;
@@ -84,7 +84,7 @@ pub(crate) async fn list(
         schedule: name.schedule.clone(),
         taken_s: name.taken_s,
         size_bytes: *size,
-        passed_restore_test: tests.get(name).map(|test| *test != Rehearsed::Failed),
+        passed_restore_test: tests.get(name).map(|test| *test != RestoreTestResult::Failed),
     });
     Ok(ListBackupsResponse {
         count: backups.len() as u64,

@@ -20,7 +20,7 @@ use formats::{
     name::Name,
     timestamp::rfc3339,
 };
-use store::{Bucket, Checked, KmsCiphertext, KmsClients, MAX_MANIFEST_BYTES, Opened};
+use store::{Bucket, Checked, DecryptingReader, KmsCiphertext, KmsClients, MAX_MANIFEST_BYTES};
 use tokio::{process::Command, task::spawn_blocking, time::timeout};
 
 use super::{
@@ -266,7 +266,8 @@ impl RestoreTest<'_> {
         let limit = self.manifest.size.saturating_add(CHUNK_BYTES as u64);
         let written = spawn_blocking(move || {
             let identity = String::from_utf8_lossy(identity.expose());
-            let content = Opened::new(chunks, &identity).map_err(|error| error.to_string())?;
+            let content =
+                DecryptingReader::new(chunks, &identity).map_err(|error| error.to_string())?;
             write(&mut content.take(limit), &place).map_err(|error| error.to_string())
         });
         let written = written.await;

@@ -6,7 +6,7 @@ use formats::{
     backup::{BackupName, Job, Secrets},
     name::Name,
 };
-use store::{Bucket, Places, Written};
+use store::{Bucket, Destinations, Written};
 
 use super::{
     access,
@@ -300,7 +300,7 @@ async fn attempt(
     if let Turn::Taken(name) = &turn
         && !must_verify_settings
     {
-        let places = Places { bucket: claim_bucket, folder: &folder, directory: None };
+        let places = Destinations { bucket: claim_bucket, folder: &folder, directory: None };
         let place = places.path(name);
         return Ok(CompletedBackup {
             text: format!("another host has already taken this backup: {place}"),
@@ -387,7 +387,7 @@ async fn take(
     source: &Origin,
 ) -> Result<Written, Failed> {
     let directory = directory(root, job);
-    let places = Places { bucket, folder, directory: directory.as_ref() };
+    let places = Destinations { bucket, folder, directory: directory.as_ref() };
     let written = source.take(root, job, secrets, places).await?;
     match written.lost {
         Some(error) => {

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use formats::etcd::member::{self, Placed};
+use formats::etcd::member::{self, LocalConnection};
 use tokio::task::spawn_blocking;
 
 use super::{local, membership::connect, spare};
@@ -42,7 +42,7 @@ pub(crate) async fn run(configuration: &str) -> Result<String, String> {
     result.map(|summary| summary + "\n")
 }
 
-async fn attempt(root: &Root, placed: &Placed) -> Result<String, String> {
+async fn attempt(root: &Root, placed: &LocalConnection) -> Result<String, String> {
     let own = local::query(placed);
     let fact = observe::member(root, &own).await;
     if let Some(why) = skip_reason(&fact) {

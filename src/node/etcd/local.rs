@@ -2,7 +2,7 @@
 
 use formats::etcd::{
     configuration::Configuration,
-    member::{CONFIGURATION_SUFFIX, Placed, placed},
+    member::{CONFIGURATION_SUFFIX, LocalConnection, placed},
 };
 
 use crate::{
@@ -12,7 +12,7 @@ use crate::{
     state::ledger::{Ledger, Owner},
 };
 
-pub(super) fn read(root: &Root, configuration: &str) -> Result<Placed, String> {
+pub(super) fn read(root: &Root, configuration: &str) -> Result<LocalConnection, String> {
     let text = root
         .checked_path(configuration)
         .and_then(|path| bounded::read(&path).map_err(|error| Failed::io("reading", &path, &error)))
@@ -21,7 +21,7 @@ pub(super) fn read(root: &Root, configuration: &str) -> Result<Placed, String> {
         .ok_or_else(|| format!("{configuration} is not the configuration of a managed member"))
 }
 
-pub(super) fn query(placed: &Placed) -> EtcdQuery {
+pub(super) fn query(placed: &LocalConnection) -> EtcdQuery {
     EtcdQuery {
         endpoint: placed.endpoint.clone(),
         ca_path: placed.ca_path.clone(),

@@ -3,7 +3,7 @@
 use std::{fs, io::BufReader};
 
 use store::{
-    Pieces,
+    ChunkReader,
     database::{self, ReplayError},
 };
 
@@ -30,7 +30,7 @@ pub(crate) fn replay(
         return Err(Failed::unmanaged(&staged.path));
     }
     let ids = account::ids(root, &staged.user, &staged.group)?;
-    let deltas = BufReader::new(Pieces::new(chunks));
+    let deltas = BufReader::new(ChunkReader::new(chunks));
     let tracker = Tracker::new(&staged.path, header.revision.unsigned_abs());
     let report = |revision: i64| tracker.set(revision.unsigned_abs());
     let replayed =

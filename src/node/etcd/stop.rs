@@ -36,7 +36,7 @@ async fn hand_over(root: &Root, configuration: &str) -> Option<()> {
     let own = local::query(&local::read(root, configuration).ok()?);
     let (mut client, _) = connect(root, Some(&own)).await.ok()?;
     let status = client.status().await.ok().filter(|status| {
-        status.leader() != 0 && formats::etcd::member::survives_a_crash(status.version())
+        status.leader() != 0 && formats::etcd::member::is_crash_safe(status.version())
     })?;
     let leader = status.leader();
     let index = status.raft_index();

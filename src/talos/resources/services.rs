@@ -90,7 +90,7 @@ fn read_pem_file(
     name: AttributeName,
     diagnostics: &mut Diagnostics,
 ) -> Option<String> {
-    let path = ssh::at_home(path.as_deref()?);
+    let path = ssh::expand_home(path.as_deref()?);
     input::read(&path, input::TEXT_FILE_BYTES)
         .map(decode)
         .map_err(|error| {
@@ -216,7 +216,7 @@ fn read_factory(block: &FactoryBlock, diagnostics: &mut Diagnostics) -> Settings
 fn read_registry(block: &RegistryBlock, diagnostics: &mut Diagnostics) -> registry::Settings {
     let place = TalosConfig::REGISTRY;
     let keychain = match block.config_file.as_deref() {
-        Some(path) => registry::Keychain::file(ssh::at_home(path)),
+        Some(path) => registry::Keychain::file(ssh::expand_home(path)),
         None => registry::Keychain::from_default_files(),
     };
     registry::Settings {

@@ -3,7 +3,7 @@
 use std::{fs, io::Read, path::Path};
 
 use formats::backup::{BackupName, Manifest};
-use store::{Checked, Opened};
+use store::{Checked, DecryptingReader};
 
 use super::{fixtures, keep_files, release, write};
 use crate::{Outcome, client::Failure};
@@ -45,7 +45,7 @@ pub fn decrypt(object: Vec<u8>, identity: &str) -> Result<Vec<u8>, Failure> {
     sender.try_send(Ok(object))?;
     drop(sender);
     let mut content = Vec::new();
-    Opened::new(pieces, identity)?.read_to_end(&mut content)?;
+    DecryptingReader::new(pieces, identity)?.read_to_end(&mut content)?;
     Ok(content)
 }
 

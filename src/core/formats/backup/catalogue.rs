@@ -39,7 +39,7 @@ use super::{
     history::Lineage,
     listed::Listed,
     name::BackupName,
-    retention::{Rehearsed, complete, rehearsed},
+    retention::{RestoreTestResult, complete, rehearsed},
     talos::emptied_cluster,
 };
 use crate::etcd::identity::{ClusterIdentity, Relation};
@@ -137,7 +137,7 @@ impl Catalogue {
     }
 
     /// The result of the restore test of each snapshot that has had one.
-    pub fn restore_tests(&self) -> BTreeMap<BackupName, Rehearsed> {
+    pub fn restore_tests(&self) -> BTreeMap<BackupName, RestoreTestResult> {
         rehearsed(&self.files)
     }
 

@@ -37,21 +37,21 @@ pub fn complete(files: &[Listed]) -> Vec<(BackupName, u64)> {
 
 /// The result of a backup's last restore test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Rehearsed {
+pub enum RestoreTestResult {
     /// It succeeded at this time, in Unix seconds.
     At(i64),
     Failed,
 }
 
 /// The restore test result of each complete backup that has one. The newer marker wins.
-pub(super) fn rehearsed(files: &[Listed]) -> BTreeMap<BackupName, Rehearsed> {
+pub(super) fn rehearsed(files: &[Listed]) -> BTreeMap<BackupName, RestoreTestResult> {
     let written: BTreeMap<&String, i64> =
         files.iter().map(|file| (&file.path, file.written_s)).collect();
     let verdict = |(name, _): (BackupName, u64)| {
         let verdict = match (written.get(&name.rehearsed()), written.get(&name.unrestored())) {
             (None, None) => return None,
-            (Some(at_s), failed_s) if Some(at_s) > failed_s => Rehearsed::At(*at_s),
-            _ => Rehearsed::Failed,
+            (Some(at_s), failed_s) if Some(at_s) > failed_s => RestoreTestResult::At(*at_s),
+            _ => RestoreTestResult::Failed,
         };
         Some((name, verdict))
     };
@@ -95,13 +95,14 @@ pub fn retained(
     let rehearsed = rehearsed(files);
     // Backups from a host whose clock is ahead must not use up the periods of a tier.
     let past = &backups[backups.partition_point(|name| name.taken_s > now_s)..];
-    let has_failed = |name: &BackupName| rehearsed.get(name) == Some(&Rehearsed::Failed);
+    let has_failed = |name: &BackupName| rehearsed.get(name) == Some(&RestoreTestResult::Failed);
     let mut kept = retention.tiers.select(past, has_failed);
     let oldest_s = now_s - i64::from(retention.days) * DAY_S;
     kept.extend(backups.iter().filter(|name| name.taken_s >= oldest_s));
     kept.extend(backups.iter().take(retention.keep_last.max(1)));
     // Also keep the newest backup that passed a restore test: all later ones may be unusable.
-    let has_passed = |name: &&BackupName| matches!(rehearsed.get(*name), Some(Rehearsed::At(_)));
+    let has_passed =
+        |name: &&BackupName| matches!(rehearsed.get(*name), Some(RestoreTestResult::At(_)));
     kept.extend(backups.iter().find(has_passed));
     kept.into_iter().cloned().collect()
 }

@@ -84,7 +84,7 @@ pub fn requiring_certificates(configuration: &str) -> String {
 
 /// How to connect to a member from its own host.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Placed {
+pub struct LocalConnection {
     /// The member's name.
     pub member: String,
     pub cluster: Name,
@@ -98,7 +98,7 @@ pub struct Placed {
 }
 
 /// Reads the connection settings from a configuration file that the provider wrote.
-pub fn placed(configuration: &str) -> Option<Placed> {
+pub fn placed(configuration: &str) -> Option<LocalConnection> {
     let options = Configuration::parse(configuration);
     let member = options.get("name")?.to_owned();
     let (cluster, _) = member.strip_prefix("etcd-")?.rsplit_once('-')?;
@@ -107,7 +107,7 @@ pub fn placed(configuration: &str) -> Option<Placed> {
     // With the HTTP gateway, only the peer port has the cluster's name and its plain roots.
     let peer_name = options.peer("allowed-hostname")?.trim_matches(['"', '[', ']']);
     let client_name = peer_name.replace(".peer.etcd.internal", ".client.etcd.internal");
-    Some(Placed {
+    Some(LocalConnection {
         cluster: Name::parse(cluster).ok()?,
         endpoint: urls.split(',').next_back()?.to_owned(),
         ca_path: options.roots()?.to_owned(),
@@ -119,6 +119,6 @@ pub fn placed(configuration: &str) -> Option<Placed> {
 
 /// Whether this version of etcd can be killed safely. The first releases of 3.5 can lose an applied
 /// entry if they crash under load.
-pub fn survives_a_crash(version: &str) -> bool {
+pub fn is_crash_safe(version: &str) -> bool {
     !["3.5.0", "3.5.1", "3.5.2"].contains(&version)
 }

@@ -56,7 +56,7 @@ async fn a_rejected_password_is_sent_again_only_to_log_in_to_a_new_machine() {
         user: text(),
         tried: Vec::new(),
         accepted: Vec::new(),
-        is_cut: false,
+        was_disconnected: false,
         was_rejected: true,
         sent_password,
         banner: "".into(),

@@ -59,14 +59,14 @@ pub(crate) async fn login(
     if login.try_identities(identities).await {
         return Ok(());
     }
-    let is_cut = login.handle.is_closed();
+    let was_disconnected = login.handle.is_closed();
     let accepted = login.accepted.iter().filter(|kind| **kind != MethodKind::None);
     Err(Error::Login {
         host: host.to_owned(),
         user: user.to_owned(),
         accepted: if login.tried.is_empty() { vec![] } else { accepted.map(Into::into).collect() },
         tried: login.tried,
-        is_cut,
+        was_disconnected,
         was_rejected: login.was_rejected,
         sent_password: login.sent_password,
         banner: lock_ignoring_poison(banner).as_str().into(),

@@ -129,7 +129,7 @@ impl Nodes {
 
     /// Whether these partly unknown nodes may turn out to equal those of `prior`, written with
     /// another Terraform type.
-    pub fn may_be_respelled(&self, prior: &Self) -> bool {
+    pub fn may_differ_only_in_type(&self, prior: &Self) -> bool {
         let (Value::Dynamic(own), Value::Dynamic(stored)) = (&self.value, &prior.value) else {
             return false;
         };
@@ -348,9 +348,9 @@ fn uncertain(prior: &Value, config: &Value) -> Vec<String> {
     let is_uncertain = |(key, was): &(&String, &Value)| {
         let node = config.get(key);
         // If a node is removed or moves to another machine, Core may destroy its old machine first.
-        let differs_from = |name| node.get(name) != was.get(name);
+        let is_changed = |name| node.get(name) != was.get(name);
         let is_destroyed =
-            !was.get("machine").is_null() && differs_from("machine") && differs_from("host");
+            !was.get("machine").is_null() && is_changed("machine") && is_changed("host");
         is_destroyed
             || config.is_unknown()
             || node.is_unknown()

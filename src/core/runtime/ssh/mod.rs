@@ -150,7 +150,7 @@ pub fn is_missing(identity: &Identity) -> bool {
 }
 
 /// Expands a leading `~/` to the home directory.
-pub fn at_home(path: &str) -> PathBuf {
+pub fn expand_home(path: &str) -> PathBuf {
     let path = formats::text::line(path);
     let home = env::var_os("HOME").filter(|home| !home.is_empty());
     match (path.strip_prefix("~/"), home) {

@@ -15,7 +15,7 @@ use std::{
 
 use formats::mutex::lock_ignoring_poison;
 
-use super::at_home;
+use super::expand_home;
 
 /// Appended to the configuration as a last value, because `ssh -G` does not mark its defaults.
 const UNSET: &str = "/nonexistent/unset";
@@ -226,7 +226,7 @@ impl HostConfig {
             let (name, rest) = part.split_once('}').ok_or("a ${ is not closed")?;
             path.extend([&variable(name)?, rest]);
         }
-        Ok(at_home(&path))
+        Ok(expand_home(&path))
     }
 }
 
@@ -244,7 +244,7 @@ fn split_paths(text: &str) -> Vec<PathBuf> {
             _ => paths.push(word.to_owned()),
         }
     }
-    paths.iter().filter(|path| *path != "none").map(|path| at_home(path)).collect()
+    paths.iter().filter(|path| *path != "none").map(|path| expand_home(path)).collect()
 }
 
 /// `[ssh://][user@]host[:port]`, with an address possibly in brackets.

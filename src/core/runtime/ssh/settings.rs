@@ -18,8 +18,8 @@ use planning::config::{
 };
 
 use super::{
-    at_home,
     config::{Connection, JumpHostConfig, LoginConfig, SshConfig},
+    expand_home,
     openssh::{ConfigFile, HostConfig, Query},
 };
 
@@ -120,7 +120,7 @@ impl Settings {
             command_timeout: None,
             jump_hosts,
             proxy_command: proxy_command.map(str::to_owned),
-            config: config.map(|file| ConfigFile::new(at_home(file))),
+            config: config.map(|file| ConfigFile::new(expand_home(file))),
             trusts_first_use: block.trust_on_first_use.is_true(),
             is_read_only: false,
         }
@@ -139,7 +139,7 @@ impl Settings {
         connect_timeout: Option<Duration>,
     ) -> Result<Self, String> {
         let mut block = options.with_environment(|name| env::var(name).ok());
-        if block.config_file.is_null() && at_home("~/.ssh/config").is_file() {
+        if block.config_file.is_null() && expand_home("~/.ssh/config").is_file() {
             block.config_file = "~/.ssh/config".into();
         }
         let mut settings = Self::read(&block, &SshConfig::SSH.into(), &mut Diagnostics::new());
@@ -284,9 +284,9 @@ impl Login {
         }
         let passphrase = secret(&block.passphrase);
         let file = block.private_key_file.as_deref().map(|file| Identity::KeyFile {
-            path: at_home(file),
+            path: expand_home(file),
             passphrase: passphrase.clone(),
-            certificate_file: block.certificate_file.as_deref().map(at_home),
+            certificate_file: block.certificate_file.as_deref().map(expand_home),
         });
         let inline = secret(&block.private_key).map(|pem| Identity::Key {
             pem,
@@ -300,7 +300,7 @@ impl Login {
             parse_port(port).map_err(report).ok()
         });
         let known_file =
-            block.known_hosts_file.as_deref().map(|file| KnownHosts::File(at_home(file)));
+            block.known_hosts_file.as_deref().map(|file| KnownHosts::File(expand_home(file)));
         let known_text = block
             .known_hosts
             .cloned()
@@ -328,7 +328,7 @@ impl Login {
             identities.extend(config.identity_files.iter().cloned().map(key_file));
         }
         if !has_credential && identities.is_empty() && self.agent != Some(true) {
-            let files = DEFAULT_KEY_FILES.map(at_home).into_iter();
+            let files = DEFAULT_KEY_FILES.map(expand_home).into_iter();
             identities.extend(files.filter(|path| path.is_file()).map(key_file));
         }
         let socket = config.identity_agent.clone().unwrap_or_else(agent_socket);
@@ -348,7 +348,7 @@ impl Login {
         match &config.known_hosts_files {
             _ if !self.known_hosts.is_empty() => self.known_hosts.clone(),
             Some(files) => files.iter().cloned().map(KnownHosts::File).collect(),
-            None => vec![KnownHosts::File(at_home("~/.ssh/known_hosts"))],
+            None => vec![KnownHosts::File(expand_home("~/.ssh/known_hosts"))],
         }
     }
 

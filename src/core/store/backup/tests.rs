@@ -15,7 +15,7 @@ fn draft() -> Manifest {
 }
 
 /// Backs up a stream of these chunks.
-async fn back_up(places: Places<'_>, chunks: &[&[u8]]) -> Result<Written, Error> {
+async fn back_up(places: Destinations<'_>, chunks: &[&[u8]]) -> Result<Written, Error> {
     let (sender, snapshot) = mpsc::channel(10);
     for chunk in chunks {
         sender.send(chunk.to_vec()).await.expect("room for all");
@@ -27,7 +27,7 @@ async fn back_up(places: Places<'_>, chunks: &[&[u8]]) -> Result<Written, Error>
 }
 
 /// Backs up a valid snapshot of this size.
-async fn whole(places: Places<'_>, size: usize) -> Result<Written, Error> {
+async fn whole(places: Destinations<'_>, size: usize) -> Result<Written, Error> {
     let content = vec![7; size];
     back_up(places, &[&content, digest(&SHA256, &content).as_ref()]).await
 }
@@ -36,7 +36,7 @@ async fn whole(places: Places<'_>, size: usize) -> Result<Written, Error> {
 async fn only_a_whole_snapshot_becomes_a_backup() {
     let place = tempfile::tempdir().expect("a directory");
     let directory = Directory::new(place.path());
-    let places = Places { bucket: None, folder: "", directory: Some(&directory) };
+    let places = Destinations { bucket: None, folder: "", directory: Some(&directory) };
     let cut = back_up(places, &[&[7; 1000]]).await;
     assert_eq!(cut.expect_err("it was cut off").kind, ErrorKind::Damaged);
     assert_eq!(directory.list(), Ok(Vec::new()));
@@ -67,7 +67,7 @@ async fn reports_a_full_disk_and_leaves_no_file() {
     let unfinished = directory.path(&format!("{}.part", name.snapshot()));
     std::fs::create_dir_all(unfinished.parent().expect("a folder")).expect("a folder");
     std::os::unix::fs::symlink("/dev/full", unfinished).expect("a link");
-    let places = Places { bucket: None, folder: "", directory: Some(&directory) };
+    let places = Destinations { bucket: None, folder: "", directory: Some(&directory) };
     let full = whole(places, 1000).await.expect_err("no room");
     assert_eq!((full.kind, full.hint()), (ErrorKind::Full, "Free some space, or raise the quota."));
     assert_eq!(directory.list(), Ok(Vec::new()));
@@ -119,7 +119,7 @@ async fn a_bucket_that_fails_has_no_backup_and_says_why() {
     let cases = FAULTS.into_iter().map(|(operation, fault, size, why, hint)| async move {
         let cloud = Cloud::start();
         let bucket = bucket(&cloud).await;
-        let places = Places { bucket: Some(&bucket), folder: "k8s/", directory: None };
+        let places = Destinations { bucket: Some(&bucket), folder: "k8s/", directory: None };
         cloud.fail(operation, fault);
         let failed = whole(places, size).await.expect_err(why);
         assert!(failed.to_string().contains(why), "{operation}: {failed}");
@@ -138,7 +138,8 @@ async fn a_bucket_that_fails_has_no_backup_and_says_why() {
 async fn a_copy_on_the_disk_survives_a_bucket_that_fails() {
     let (place, cloud) = (tempfile::tempdir().expect("a directory"), Cloud::start());
     let (directory, bucket) = (Directory::new(place.path()), bucket(&cloud).await);
-    let places = Places { bucket: Some(&bucket), folder: "k8s/", directory: Some(&directory) };
+    let places =
+        Destinations { bucket: Some(&bucket), folder: "k8s/", directory: Some(&directory) };
     for operation in ["UploadPart", "CompleteMultipartUpload"] {
         cloud.fail(operation, Fault::Error(403, "AccessDenied"));
         let written = whole(places, LARGE).await.expect("a copy");
@@ -155,7 +156,7 @@ async fn a_copy_on_the_disk_survives_a_bucket_that_fails() {
 async fn kms_encrypts_the_identity_of_a_backup() {
     let (place, cloud) = (tempfile::tempdir().expect("a directory"), Cloud::start());
     let directory = Directory::new(place.path());
-    let places = Places { bucket: None, folder: "", directory: Some(&directory) };
+    let places = Destinations { bucket: None, folder: "", directory: Some(&directory) };
     let settings = formats::backup::Kms::of("alias/backups", Some(cloud.endpoint()), None);
     let credentials =
         Credentials { access_key_id: "ops".to_owned(), secret_access_key: "secret".to_owned() };

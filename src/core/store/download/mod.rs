@@ -10,7 +10,7 @@ use tokio::{sync::mpsc, task::spawn_blocking};
 use crate::{
     error::{Error, ErrorKind},
     file_key::FileKey,
-    sealed::{Opened, copy_in_pieces},
+    sealed::{DecryptingReader, copy_in_chunks},
     web,
 };
 
@@ -64,9 +64,9 @@ impl Download {
         let has_length = response.content_length().is_some();
         let decrypting = spawn_blocking(move || {
             // Another service may answer at the store's address, so this proves no corruption.
-            let opened = Opened::with_file_key(pieces, &key);
+            let opened = DecryptingReader::with_file_key(pieces, &key);
             let opened = opened.map_err(|error| unavailable(error.to_string()))?;
-            copy_in_pieces(opened, sink).map_err(|error| {
+            copy_in_chunks(opened, sink).map_err(|error| {
                 let kind = if has_length { ErrorKind::Damaged } else { ErrorKind::Unreachable };
                 Error::new(kind, "decrypting the backup", error.to_string())
             })

@@ -122,7 +122,7 @@ impl BackupKeyConfig {
         if let Some(url) = self.endpoint.as_deref() {
             check_base(Self::ENDPOINT, word(url), &mut diagnostics);
         }
-        diagnostics.leave_out(&self.unknown_inputs());
+        diagnostics.remove_at_attributes(&self.unknown_inputs());
         diagnostics
     }
 }

@@ -100,7 +100,7 @@ impl Storage {
     }
 
     /// The access key of `kms_credentials`.
-    pub fn own_kms_key(&self) -> Option<Credentials> {
+    pub fn kms_credentials_key(&self) -> Option<Credentials> {
         self.kms_credentials.known()?.key.credentials()
     }
 

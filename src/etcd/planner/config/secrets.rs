@@ -31,11 +31,11 @@ impl Missing {
     }
 
     pub fn warning(&self) -> Diagnostics {
-        Diagnostics(self.require().err().iter().map(Self::warn_of).collect())
+        Diagnostics(self.require().err().iter().map(Self::to_plan_warning).collect())
     }
 
     /// Converts the error with which an apply would fail into the warning of its plan.
-    pub fn warn_of(refusal: &Diagnostic) -> Diagnostic {
+    pub fn to_plan_warning(refusal: &Diagnostic) -> Diagnostic {
         let cause = refusal.cause.trim_end_matches(UNCHANGED);
         let detail = format!(
             "{cause} An apply that needs a missing secret fails before it changes this resource."

@@ -12,7 +12,7 @@ use crate::{
     },
     name::NodeKey,
     observation::{facts::HostFacts, observed::Observed},
-    pki::renewal::unrenewable,
+    pki::renewal::renewal_failure_drift,
     problem::{Action, Problem, ProblemKind},
 };
 
@@ -49,7 +49,7 @@ fn drift(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<String> {
     let mut sentences: Vec<String> = found.map(|(_, sentence)| sentence).collect();
     let path = &desired.certificate_file;
     if let Some(certificate) = host.certificates.get(path)
-        && let Some(why) = unrenewable(path, certificate, host.now_ms)
+        && let Some(why) = renewal_failure_drift(path, certificate, host.now_ms)
     {
         sentences.push(format!("{}: {why}", desired.label(key)));
     }

@@ -42,7 +42,7 @@ pub use formats::pki::role::{Role, common_name, is_scope, may_have};
 pub use phases::members::join_members::without_data;
 pub use phases::members::move_leader::{limits_shutdown, tolerates_short_shutdown};
 pub use phases::plan::plan;
-pub use phases::recovery::force_new_cluster::written_forced;
+pub use phases::recovery::force_new_cluster::force_new_cluster_files;
 pub use phases::recovery::restore::is_pending as is_restore_pending;
 pub use phases::restarts::prepare_upgrade::v2_checks;
 pub use phases::transitions::change_version::{has_settled, version_path};
@@ -93,7 +93,7 @@ pub use state::inputs::healthy_peer::{healthy_peer, healthy_peer_or_self};
 pub use state::inputs::manifest::Manifest;
 pub use state::inputs::origin::{Origin, Pair};
 pub use state::inputs::versions::downgrade_blocks_start;
-pub use state::interrupted_join::{added, notes_before};
+pub use state::interrupted_join::{added, manifests_before_step};
 pub use state::lineage::{incarnation, lineage, next_incarnation, unsaved_recovery};
 pub(crate) use state::network::reachability::blocked_ports;
 pub use state::network::reachability::{

@@ -83,12 +83,12 @@ pub fn etcdutl(version: &semver::Version) -> String {
 
 /// The path of the snapshot taken before a change to `version`.
 pub fn kept(cluster: &Name, version: &semver::Version) -> String {
-    format!("{}{}.db", kept_before(cluster, version), version.patch)
+    format!("{}{}.db", upgrade_snapshot_prefix(cluster, version), version.patch)
 }
 
 /// The prefix of the snapshots that a new one replaces. One is kept per minor version, so an
 /// upgrade across several keeps its first snapshot.
-pub fn kept_before(cluster: &Name, version: &semver::Version) -> String {
+pub fn upgrade_snapshot_prefix(cluster: &Name, version: &semver::Version) -> String {
     format!("{HOME}/{cluster}-before-etcd-{}.{}.", version.major, version.minor)
 }
 

@@ -61,7 +61,7 @@ pub struct Answers {
     /// The backup to restore, and its manifest if known.
     pub backup: Option<(String, Option<backup::Manifest>)>,
     /// The backup to restore is only the latest one so far, and the apply selects again.
-    pub is_backup_moving: bool,
+    pub is_backup_unpinned: bool,
     /// The users and roles that were saved beside that backup are unusable.
     pub lacks_saved_rules: bool,
     /// The backup that the `restore` block selects now, if an unfinished recovery has used one.

@@ -18,7 +18,7 @@ pub(crate) fn is_same(desired: &Desired, now: &Observed, before: &Observed) -> b
     let agrees = |observed: &Observed| {
         has_one_leader(observed) && has_one_leader(&observed.with_members_in_rotation())
     };
-    now.on_same_machines(before)
+    now.remembers_same_machines(before)
         && volatile_facts::is_same(&now.hosts, &before.hosts)
         && plan(desired, &now.without_leader()) == plan(desired, &before.without_leader())
         && drift(&state(now)) == drift(&state(before))

@@ -29,7 +29,7 @@ use crate::{
     name::NodeKey,
     observation::facts::{FileFact, HostFacts, UnitFact},
     pki::issuer::reserved_ca_name,
-    release::{archive::Project, binaries::other_archive, version},
+    release::{archive::Project, binaries::archive_mismatch, version},
 };
 
 /// One difference on a host. It has no step if keys are missing that only an operator can restore.
@@ -341,7 +341,8 @@ fn binaries(
     let mut causes = layout.differences(Part::Binaries, host);
     for (project, version) in [(Project::StepCa, version::STEP_CA), (Project::Step, version::STEP)]
     {
-        causes.extend(other_archive(project, &version, host, &desired.archives).map(Cause::Drift));
+        causes
+            .extend(archive_mismatch(project, &version, host, &desired.archives).map(Cause::Drift));
     }
     let step = Step::InstallBinaries { node: key.clone() };
     found.extend(causes.into_iter().map(|cause| Finding { cause, step: Some(step.clone()) }));
@@ -425,7 +426,7 @@ fn unit(
         });
     // The binary is replaced first.
     let is_replaced = !is_overridden
-        && other_archive(Project::StepCa, &version::STEP_CA, host, &desired.archives).is_some();
+        && archive_mismatch(Project::StepCa, &version::STEP_CA, host, &desired.archives).is_some();
     if !fact.is_some_and(UnitFact::is_up) {
         found.push(drift(format!("unit {name} is stopped"), Step::StartUnit { node: node() }));
         found.push(pending(Step::AwaitHealthy { node: node() }));

@@ -30,8 +30,8 @@ pub(crate) fn admit<D: OnHosts>(view: &View<D>, diagnostics: &mut Diagnostics) {
             }
         };
         check_host(&node.host, host, &place, diagnostics);
-        let differs_from = |id: &str| Some(id) != view.own_id();
-        if host.owner.as_ref().is_some_and(|owner| differs_from(&owner.id)) {
+        let is_other_id = |id: &str| Some(id) != view.own_id();
+        if host.owner.as_ref().is_some_and(|owner| is_other_id(&owner.id)) {
             refuse_existing(desired, &node.host, diagnostics);
         }
         unmanaged::check_units(&node.host, host, |_| true, &place, diagnostics);

@@ -134,7 +134,7 @@ impl NodeChange<'_> {
                 NodeIdentity::Rebuilt
             }
             (NodeIdentity::Same, Some(host)) if !keeps_host => {
-                if known.own_machine(key) != Some(&host.machine_id) {
+                if known.last_known_machine_id(key) != Some(&host.machine_id) {
                     NodeIdentity::New
                 } else if is_copy(host, previous) {
                     NodeIdentity::Cloned(key.clone())
@@ -182,7 +182,8 @@ pub fn refuse_unidentified<D: OnHosts>(
     let Some(before) = &view.before else { return };
     for key in keys {
         let host = &view.desired.nodes()[key].host;
-        let is_own = |facts: &HostFacts| view.known.own_machine(key) == Some(&facts.machine_id);
+        let is_own =
+            |facts: &HostFacts| view.known.last_known_machine_id(key) == Some(&facts.machine_id);
         if before.nodes()[key].host != *host
             && NodeIdentity::of(key, &view.observed) == NodeIdentity::Same
             && view.observed.host(key).is_some_and(is_own)
@@ -285,7 +286,7 @@ mod tests {
             (node("b", "vm1"), down, &at("n", "b", Some("1")), New),
         ] {
             let change = NodeChange { key: &key("1"), was: &node("a", "vm1"), now: &now };
-            let known = refreshed.clone().remembering(own);
+            let known = refreshed.clone().with_last_known_machines(own);
             assert_eq!(
                 change.identify(&known, probed, known.host(change.key)),
                 expected,

@@ -72,14 +72,14 @@ impl Observed {
     /// an outage or a change of addresses does not forget which machine a member is on. Revocations
     /// are kept as well.
     #[must_use]
-    pub fn remembering(mut self, before: &Self) -> Self {
+    pub fn with_last_known_machines(mut self, before: &Self) -> Self {
         let missing = self.hosts.keys().filter(|key| {
             self.machine(key).is_none()
-                || (self.machine(key) != before.own_machine(key)
+                || (self.machine(key) != before.last_known_machine_id(key)
                     && self.host(key).and_then(HostFacts::node).as_ref() != Some(key))
         });
-        let known =
-            missing.filter_map(|key| Some((key.clone(), before.own_machine(key)?.to_owned())));
+        let known = missing
+            .filter_map(|key| Some((key.clone(), before.last_known_machine_id(key)?.to_owned())));
         let known: Vec<_> = known.collect();
         self.machines.extend(known);
         self.revoked.extend(before.revoked());
@@ -87,7 +87,7 @@ impl Observed {
     }
 
     /// The ID of the machine on which a node was last found, even if its host is now another one.
-    pub(crate) fn own_machine(&self, key: &NodeKey) -> Option<&str> {
+    pub(crate) fn last_known_machine_id(&self, key: &NodeKey) -> Option<&str> {
         self.machines.get(key).map(String::as_str).or_else(|| self.machine(key))
     }
 
@@ -137,7 +137,7 @@ impl Observed {
     }
 
     /// Whether both remember the same machine IDs for unobserved nodes.
-    pub(crate) fn on_same_machines(&self, other: &Self) -> bool {
+    pub(crate) fn remembers_same_machines(&self, other: &Self) -> bool {
         self.machines == other.machines
     }
 

@@ -206,7 +206,7 @@ impl Options {
 
     /// The names and values in a version's configuration file. `own` has those that are derived
     /// from the cluster.
-    pub(crate) fn in_file(
+    pub(crate) fn configuration_entries(
         &self,
         version: &Version,
         own: &[(&'static str, String)],

@@ -80,7 +80,7 @@ pub(crate) fn configured(options: Texts, version: &Version) -> OptionsConfig {
             ..OptionsConfig::default()
         };
         let mut diagnostics = Diagnostics::default();
-        Options::read(&alone, version, &mut diagnostics).check_use(&mut diagnostics);
+        Options::read(&alone, version, &mut diagnostics).check_usable_values(&mut diagnostics);
         !diagnostics.has_errors() && !is_switched_off(name, value)
     });
     OptionsConfig {

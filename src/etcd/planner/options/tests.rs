@@ -22,8 +22,8 @@ fn read(version: &str, given: &[(&'static str, &str)], extra: &[(&str, &str)]) -
     };
     let mut diagnostics = Diagnostics::default();
     let options = Options::read(&config, &version, &mut diagnostics);
-    let defaults = Options::default().in_file(&version, &[]);
-    let mut lines = options.in_file(&version, &[]);
+    let defaults = Options::default().configuration_entries(&version, &[]);
+    let mut lines = options.configuration_entries(&version, &[]);
     lines.retain(|line| !defaults.contains(line));
     let chosen = lines.into_iter().map(|(name, value)| format!("{name}: {value}"));
     let wrong = diagnostics.0.into_iter().map(|diagnostic| {

@@ -10,7 +10,7 @@ const NEEDED_SUITE: &str = "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256";
 
 impl Options {
     /// Collects the options that this patch release of 3.5 would silently ignore.
-    pub(crate) fn check_patch(&self, version: &Version, diagnostics: &mut Diagnostics) {
+    pub(crate) fn check_patch_release(&self, version: &Version, diagnostics: &mut Diagnostics) {
         for option in self.chosen().filter_map(|(name, _)| find(name)) {
             let name = option.name;
             let first = Version::new(3, 5, option.first_patch);
@@ -69,7 +69,7 @@ impl Options {
     }
 
     /// Reports each unusable value at its key in `extra_options`.
-    pub(crate) fn check_use(&self, diagnostics: &mut Diagnostics) {
+    pub(crate) fn check_usable_values(&self, diagnostics: &mut Diagnostics) {
         let mut refuse = |name: &str, summary: &str, detail: String| {
             diagnostics.error(OptionsConfig::EXTRA_OPTIONS.key(name), summary, detail);
         };

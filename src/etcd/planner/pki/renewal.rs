@@ -114,7 +114,7 @@ const FAILURE_GRACE_MS: i64 = 3_600_000;
 /// The drift sentence for a certificate that fails its renewal test. No apply repairs this, but
 /// every plan reports it, so an operator learns of a closed port long before the certificate
 /// expires.
-pub(crate) fn unrenewable(
+pub(crate) fn renewal_failure_drift(
     what: &str,
     certificate: &CertificateFact,
     now_ms: i64,

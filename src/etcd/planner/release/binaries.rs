@@ -36,7 +36,7 @@ pub(crate) fn binary_directories(project: Project, version: &Version) -> Vec<Str
 
 /// Reports binaries that were extracted from an archive with a checksum other than the expected
 /// one: the mirror served a different archive, or the pin has changed.
-pub(crate) fn other_archive(
+pub(crate) fn archive_mismatch(
     project: Project,
     version: &Version,
     host: &HostFacts,

@@ -6,7 +6,11 @@ use store::Credentials;
 
 /// The access key for KMS: that of `kms_credentials`, or without that block that of `s3`.
 pub(crate) fn credentials(storage: &Storage) -> Option<Credentials> {
-    if storage.kms_credentials.is_null() { storage.bucket_key() } else { storage.own_kms_key() }
+    if storage.kms_credentials.is_null() {
+        storage.bucket_key()
+    } else {
+        storage.kms_credentials_key()
+    }
 }
 
 /// Warns if AWS KMS would get the region or the access key of another service.

@@ -20,7 +20,7 @@ use planner::{
     name::NodeKey,
 };
 use runtime::{diagnostics::HostError, progress::Progress};
-use store::{Bucket, Credentials, Directory, Places, Written, back_up};
+use store::{Bucket, Credentials, Destinations, Directory, Written, back_up};
 use tokio::sync::mpsc;
 use tonic::{Response, Status};
 
@@ -93,8 +93,8 @@ impl Store {
         }
     }
 
-    pub(crate) fn places(&self) -> Places<'_> {
-        Places {
+    pub(crate) fn places(&self) -> Destinations<'_> {
+        Destinations {
             bucket: self.bucket.as_ref(),
             folder: &self.folder,
             directory: self.directory.as_ref(),

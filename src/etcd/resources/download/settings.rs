@@ -64,7 +64,7 @@ pub(crate) fn read_state_name(config: &EtcdConfig) -> String {
 pub(crate) fn read_source(download: &Download) -> Source {
     let mirror = or_variable(&download.mirror, "ETCD_DOWNLOAD_MIRROR");
     mirror.map_or(Source::Upstream, |mirror| match Source::parse(&mirror) {
-        Source::Directory(path) => Source::Directory(ssh::at_home(&path.display().to_string())),
+        Source::Directory(path) => Source::Directory(ssh::expand_home(&path.display().to_string())),
         source => source,
     })
 }
@@ -86,7 +86,7 @@ pub(crate) fn read_delivery(
 /// Reads the checksums that installed archives must match.
 pub(crate) fn read_archives(download: &Download, diagnostics: &mut Diagnostics) -> Archives {
     let path = or_variable(&download.sha256sums, "ETCD_DOWNLOAD_SHA256SUMS");
-    let Some(path) = path.as_deref().map(ssh::at_home) else {
+    let Some(path) = path.as_deref().map(ssh::expand_home) else {
         return Archives::trusting("").unwrap_or_default();
     };
     let text = input::read(&path, input::TEXT_FILE_BYTES)

@@ -217,7 +217,7 @@ pub(super) fn secrets(config: &Config) -> Secrets {
             url: url(&proxy.url).unwrap_or_default(),
             no_proxy: proxy.no_proxy.or_default(),
         }),
-        kms_writing: config.storage.own_kms_key(),
+        kms_writing: config.storage.kms_credentials_key(),
         kms_reading: rehearsal.kms_credentials.or_default().key.credentials(),
         reading: rehearsal.key.credentials(),
         identity: rehearsal.identity.cloned(),
@@ -280,7 +280,7 @@ pub(super) fn read(config: &Config, diagnostics: &mut Diagnostics) -> Read<Desir
         let mut found = Diagnostics::default();
         let desired = Desired::read(config, of_cluster, &mut found);
         if is_invalid {
-            found.leave_out(&[Common::NODES]);
+            found.remove_at_attributes(&[Common::NODES]);
         }
         diagnostics.extend(found);
         desired

@@ -132,7 +132,7 @@ impl ResourceType for EtcdBackupSchedule {
             if stage == Stage::PlanChange
                 && let Err(refusal) = require(config, view, &updates(view))
             {
-                diagnostics.push(Missing::warn_of(&refusal));
+                diagnostics.push(Missing::to_plan_warning(&refusal));
             }
             if needs_other_paths(view) {
                 let configured = &view.desired;

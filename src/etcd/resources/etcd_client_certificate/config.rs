@@ -78,7 +78,7 @@ pub(super) fn read(config: &Config, diagnostics: &mut Diagnostics) -> Read<Desir
             root_certificate::trusted(&config.trusted_roots, Config::TRUSTED_ROOTS, diagnostics);
         let desired = Desired::read(config, cluster, issuer.issuer.clone(), roots, &mut found);
         if is_invalid {
-            found.leave_out(&[Common::NODES]);
+            found.remove_at_attributes(&[Common::NODES]);
         }
         diagnostics.extend(found);
         desired.filter(|_| !is_invalid).map(|desired| Desired {

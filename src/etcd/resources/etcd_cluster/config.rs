@@ -45,7 +45,7 @@ pub(super) fn read(
         _ => None,
     };
     if has_bad_nodes {
-        found.leave_out(&[Common::NODES]);
+        found.remove_at_attributes(&[Common::NODES]);
     }
     diagnostics.extend(found);
     Read { unknown: config.unknown(), nodes, issuer, desired }
@@ -83,7 +83,7 @@ mod tests {
         let read = read(&config, &Archives::default(), &mut diagnostics);
         assert!(read.desired.is_none(), "the issuer is not known");
         let line = |found: &model::Diagnostic| {
-            format!("{}: {}", found.path.clone().in_source(), found.detail())
+            format!("{}: {}", found.path.clone().nearest_in_source(), found.detail())
         };
         diagnostics.iter().map(line).collect()
     }

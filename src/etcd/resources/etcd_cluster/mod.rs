@@ -249,7 +249,7 @@ impl ResourceType for EtcdCluster {
                 restored::note(target.hosts.context(), config);
             }
             if let Some((name, _)) = &view.answers.backup
-                && !view.answers.is_backup_moving
+                && !view.answers.is_backup_unpinned
             {
                 planned.restored_from = name.as_str().into();
             }

@@ -101,7 +101,7 @@ pub(super) async fn query(
         }
     };
     // A creation resolves `latest` before its first step, and an update in the step that restores.
-    view.answers.is_backup_moving = is_moving(&block, &chosen) && stage != Stage::Creation;
+    view.answers.is_backup_unpinned = is_moving(&block, &chosen) && stage != Stage::Creation;
     if is_new {
         let of_snapshot = found.manifest.iter().flat_map(|manifest| &manifest.revoked);
         let revoked = of_snapshot.chain(&found.saved.revoked).flatten().copied().collect();
@@ -143,7 +143,7 @@ pub(super) async fn query(
     }
     let scope = found.manifest.as_ref().and_then(|manifest| scope_of(&view.desired, manifest));
     if let Some(restore) = &mut view.desired.restore
-        && (is_new || !view.answers.is_backup_moving)
+        && (is_new || !view.answers.is_backup_unpinned)
     {
         restore.scope = scope;
         restore.from.clone_from(&found.name);
@@ -183,7 +183,7 @@ fn describe_loss(view: &View, found: &Backup, is_new: bool) -> String {
         writes.unwrap_or_else(|| format!("All writes after {after}")),
         if is_new { "will be missing" } else { "will be lost" },
     );
-    if !view.answers.is_backup_moving {
+    if !view.answers.is_backup_unpinned {
         return loss;
     }
     format!(

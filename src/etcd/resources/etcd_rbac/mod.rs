@@ -18,7 +18,7 @@ use planner::{
 use runtime::{
     computed::report,
     diagnostics,
-    setup::{not_read, ready},
+    setup::{ready, skip_refresh},
 };
 use tf_plugin::provider::{Change, Current, Import, Outcome, Plan, Resource};
 use tokio::time::timeout;
@@ -65,7 +65,7 @@ impl Resource<Config> for EtcdRbac {
         Box::pin(async move {
             let setup = self.0.get();
             if !matches!(setup, Setup::Ready(_)) {
-                return not_read(&setup, current);
+                return skip_refresh(&setup, current);
             }
             let mut diagnostics = Diagnostics::new();
             match self.observe(&current.state).await {

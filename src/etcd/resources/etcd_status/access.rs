@@ -203,7 +203,7 @@ mod tests {
             user: "root".to_owned(),
             tried: Vec::new(),
             accepted: Vec::new(),
-            is_cut: false,
+            was_disconnected: false,
             was_rejected: true,
         };
         let text = connection_failure(&rejected, "pass --user");

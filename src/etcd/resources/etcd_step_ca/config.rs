@@ -29,7 +29,7 @@ pub(super) fn read(
         desired = Desired::read(config, &certificates, archives, &mut found);
     }
     if has_bad_nodes {
-        found.leave_out(&[Common::NODES, Config::ACTIVE_NODE]);
+        found.remove_at_attributes(&[Common::NODES, Config::ACTIVE_NODE]);
     }
     diagnostics.extend(found);
     let root = ca_certificate::parse(&config.root_certificate.or_default(), "");

@@ -393,7 +393,7 @@ fn stored<K: ResourceType>(
     diagnostics: Diagnostics,
 ) -> Outcome<K::Config> {
     let known = Observed::stored(&change.private);
-    let mut observed = ran.observed.remembering(&known);
+    let mut observed = ran.observed.with_last_known_machines(&known);
     observed.hosts = session::without_journal(observed.hosts, desired.id());
     let mut values = change.planned.clone();
     let common = values.common_mut();

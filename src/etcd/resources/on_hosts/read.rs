@@ -13,7 +13,7 @@ use planner::{
 };
 use runtime::{
     diagnostics::HostError,
-    setup::{not_read, ready},
+    setup::{ready, skip_refresh},
 };
 use tf_plugin::provider::{Current, Outcome};
 
@@ -28,7 +28,7 @@ pub(super) async fn read<K: ResourceType>(
     mut current: Current<K::Config>,
 ) -> Outcome<K::Config> {
     let Ok(context) = ready(setup) else {
-        return not_read(setup, current);
+        return skip_refresh(setup, current);
     };
     reservation::note::<K::Desired>(setup, current.state.common());
     let mut target = match Target::read::<K>(&context, &current.state) {
@@ -62,8 +62,10 @@ pub(super) async fn read<K: ResourceType>(
         session::claim(hosts, &mut facts, &desired.owner(), desired.id()).await;
     }
     let before = Observed::stored(&current.private);
-    let mut view =
-        View::of(desired.clone(), Observed::during(facts, period_ms).remembering(&before));
+    let mut view = View::of(
+        desired.clone(),
+        Observed::during(facts, period_ms).with_last_known_machines(&before),
+    );
     view.is_ca_reported = ca
         .keys()
         .any(|key| lock_ignoring_poison(&context.dead_hosts).stops_signing(&ca.target(key).host));

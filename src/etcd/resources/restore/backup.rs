@@ -16,7 +16,8 @@ use planner::{
     observation::facts::DatabaseFact,
 };
 use store::{
-    Bucket, FileKey, Kms, Link, Opened, Salted, WithChecksum, check_envelope, open_envelope,
+    Bucket, DecryptingReader, FileKey, Kms, Link, Salted, WithChecksum, check_envelope,
+    open_envelope,
 };
 use tokio::{
     io::{AsyncRead, AsyncWriteExt, duplex},
@@ -115,7 +116,7 @@ pub(crate) struct Replay {
     pub(crate) lost_writes: Option<String>,
 }
 
-type Pieces = mpsc::Receiver<io::Result<Vec<u8>>>;
+type ChunkReader = mpsc::Receiver<io::Result<Vec<u8>>>;
 
 impl Backup {
     /// The database of a data directory. Like an offline backup, it has no checksum yet.
@@ -152,7 +153,7 @@ impl Backup {
         };
         match &self.key {
             Key::None => {}
-            Key::Identity(identity) => Opened::check(head, identity)?,
+            Key::Identity(identity) => DecryptingReader::check(head, identity)?,
             Key::Envelope(kms) => check_envelope(&head, kms).await?,
             Key::Salted(passphrase) => Salted::new(&head[..], passphrase)?.check()?,
         }
@@ -209,7 +210,7 @@ impl Backup {
                 let pieces = self.pieces().await?;
                 let identity = identity.clone();
                 Box::new(move || {
-                    let opened = Opened::new(pieces, &identity);
+                    let opened = DecryptingReader::new(pieces, &identity);
                     opened.map(|opened| Box::new(opened) as _).map_err(|error| error.to_string())
                 })
             }
@@ -217,14 +218,14 @@ impl Backup {
                 let pieces = self.pieces().await?;
                 let passphrase = passphrase.clone();
                 Box::new(move || {
-                    Salted::new(store::Pieces::new(pieces), &passphrase)
+                    Salted::new(store::ChunkReader::new(pieces), &passphrase)
                         .map(|opened| Box::new(opened) as _)
                         .map_err(|error| error.to_string())
                 })
             }
             Key::None => {
                 let pieces = self.pieces().await?;
-                Box::new(|| Ok(Box::new(store::Pieces::new(pieces))))
+                Box::new(|| Ok(Box::new(store::ChunkReader::new(pieces))))
             }
         };
         let is_offline = self.offline_sha256.is_some();
@@ -264,7 +265,7 @@ impl Backup {
     }
 
     /// Streams the stored bytes.
-    async fn pieces(&self) -> Result<Pieces, store::Error> {
+    async fn pieces(&self) -> Result<ChunkReader, store::Error> {
         match &self.place {
             Place::Bucket { bucket, path } => bucket.pieces(path).await,
             Place::File(path) => {

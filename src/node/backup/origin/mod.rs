@@ -6,7 +6,7 @@ pub(super) mod source;
 pub(super) mod talos;
 
 use formats::backup::{Job, Manifest, Secrets};
-use store::{Places, Written};
+use store::{Destinations, Written};
 use tokio::sync::mpsc;
 
 use self::{snapshot::BUFFERED_CHUNKS, source::Source};
@@ -56,7 +56,7 @@ impl Origin {
         root: &Root,
         job: &Job,
         secrets: &Secrets,
-        places: Places<'_>,
+        places: Destinations<'_>,
     ) -> Result<Written, Failed> {
         match self {
             Self::Member(source) => {
@@ -71,7 +71,7 @@ async fn back_up_member(
     root: &Root,
     job: &Job,
     secrets: &Secrets,
-    places: Places<'_>,
+    places: Destinations<'_>,
     source: &Source,
 ) -> Result<Written, Failed> {
     let (sender, snapshot) = mpsc::channel(BUFFERED_CHUNKS);

@@ -4,7 +4,7 @@ use formats::backup::{
     Job, Manifest, Secrets,
     talos::{Talos, credentials},
 };
-use store::{Places, Written};
+use store::{Destinations, Written};
 use talos_etcd::{Api, Error, Source};
 
 use crate::backup::destination::{directory, open, store_failure};
@@ -37,14 +37,14 @@ pub(in crate::backup) async fn find(
     let bucket = open(job, secrets.writing.as_ref()).await.map_err(store_failure)?;
     let folder = &job.folder();
     let directory = directory(root, job);
-    let places = Places { bucket: bucket.as_ref(), folder, directory: directory.as_ref() };
+    let places = Destinations { bucket: bucket.as_ref(), folder, directory: directory.as_ref() };
     Source::find(api, &talos.endpoints, &job.cluster_id, places).await.map_err(failure)
 }
 
 pub(super) async fn take(
     job: &Job,
     secrets: &Secrets,
-    places: Places<'_>,
+    places: Destinations<'_>,
     source: &Source,
 ) -> Result<Written, Failed> {
     let tracker = Tracker::new(job.cluster.as_str(), source.size_bytes());

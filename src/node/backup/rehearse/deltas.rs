@@ -9,7 +9,9 @@ use formats::{
     },
     timestamp::rfc3339,
 };
-use store::{Bucket, MAX_MANIFEST_BYTES, Opened, Pieces, copy_in_pieces, database::recover};
+use store::{
+    Bucket, ChunkReader, DecryptingReader, MAX_MANIFEST_BYTES, copy_in_chunks, database::recover,
+};
 use tokio::{sync::mpsc, task::spawn_blocking};
 
 use super::{RestoreTest, compare, damaged, identity};
@@ -65,7 +67,7 @@ impl RestoreTest<'_> {
         let snapshot = self.snapshot();
         let revision = recovery.revision;
         let replayed = spawn_blocking(move || {
-            recover(&snapshot, BufReader::new(Pieces::new(pieces)), revision, |_| {})
+            recover(&snapshot, BufReader::new(ChunkReader::new(pieces)), revision, |_| {})
         });
         let fed = Box::pin(self.feed(bucket, secrets, recovery, sender)).await;
         let replayed = replayed.await.map_err(|error| Failed::internal("rehearsal", error))?;
@@ -108,8 +110,9 @@ impl RestoreTest<'_> {
             let sender = sender.clone();
             let copied = spawn_blocking(move || {
                 let identity = String::from_utf8_lossy(identity.expose());
-                let content = Opened::new(pieces, &identity).map_err(|error| error.to_string())?;
-                copy_in_pieces(content, |piece| sender.blocking_send(Ok(piece)).is_ok())
+                let content =
+                    DecryptingReader::new(pieces, &identity).map_err(|error| error.to_string())?;
+                copy_in_chunks(content, |piece| sender.blocking_send(Ok(piece)).is_ok())
                     .map_err(|error| error.to_string())
             });
             let copied = copied.await.map_err(|error| Failed::internal("rehearsal", error))?;

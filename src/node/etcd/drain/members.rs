@@ -58,7 +58,7 @@ impl Member {
     }
 
     pub(super) fn stop(&self, version: &str) -> Result<(), Failed> {
-        let limits_shutdown = member::survives_a_crash(version);
+        let limits_shutdown = member::is_crash_safe(version);
         unit::interrupt(&self.unit(), Verb::Stop, limits_shutdown, unit::DEFAULT_TIMEOUT).map(drop)
     }
 

@@ -6,7 +6,7 @@ use model::{Diagnostics, Path};
 use planning::{config::timeouts::Operation, fact::Fact};
 use runtime::{
     diagnostics::sentence,
-    setup::{not_read, ready},
+    setup::{ready, skip_refresh},
 };
 use talos_planner::{Desired, Observed, listed};
 use tf_plugin::provider::{Current, Outcome};
@@ -21,7 +21,7 @@ use crate::{
 
 pub(crate) async fn read<K: ResourceType>(setup: &Setup, current: Current<K>) -> Outcome<K> {
     let Ok(context) = ready(setup) else {
-        return not_read(setup, current);
+        return skip_refresh(setup, current);
     };
     let mut before = match load_observed(&current.private) {
         Ok(before) => before,

@@ -3,7 +3,7 @@
 use std::{io::Read, thread};
 
 use formats::backup::Listed;
-use store::{Opened, in_process};
+use store::{DecryptingReader, in_process};
 
 use super::snapshot::{Delta, Snapshot};
 use crate::model::{
@@ -50,7 +50,7 @@ pub(crate) fn decrypt(object: &[u8]) -> Vec<u8> {
     // The reader blocks, which Tokio forbids on its own threads.
     let reading = thread::spawn(|| {
         let mut content = Vec::new();
-        Opened::new(pieces, IDENTITY)
+        DecryptingReader::new(pieces, IDENTITY)
             .expect("the identity")
             .read_to_end(&mut content)
             .map(|_| content)

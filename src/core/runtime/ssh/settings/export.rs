@@ -6,7 +6,7 @@ use host::{Identity, KnownHosts, SshTarget};
 use model::{Attr, Diagnostic};
 use planning::config::node::NodeConfig;
 
-use super::{Connection, DEFAULT_KEY_FILES, JumpHostConfig, LoginConfig, Settings, at_home};
+use super::{Connection, DEFAULT_KEY_FILES, JumpHostConfig, LoginConfig, Settings, expand_home};
 
 impl Settings {
     /// The attributes of the block, without secrets. `node` is the host that the user named.
@@ -53,7 +53,7 @@ fn explicit_settings(target: &SshTarget) -> Connection {
 
 fn credentials(identities: &[Identity], known_hosts: &[KnownHosts]) -> LoginConfig {
     let mut block = LoginConfig::default();
-    let defaults = DEFAULT_KEY_FILES.map(at_home);
+    let defaults = DEFAULT_KEY_FILES.map(expand_home);
     if let Some(Identity::KeyFile { path, .. }) = identities.first()
         && (identities.len() == 1 || !defaults.contains(path))
     {
@@ -71,7 +71,7 @@ fn credentials(identities: &[Identity], known_hosts: &[KnownHosts]) -> LoginConf
 /// An absolute path, or one that starts with `~/.ssh`.
 fn portable(path: &Path) -> Attr<String> {
     let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-    Attr::Known(match absolute.strip_prefix(at_home("~/.ssh")) {
+    Attr::Known(match absolute.strip_prefix(expand_home("~/.ssh")) {
         Ok(rest) => format!("~/.ssh/{}", rest.display()),
         Err(_) => absolute.display().to_string(),
     })

@@ -29,7 +29,7 @@ impl Change {
                 && desired.renew_trigger != before.renew_trigger,
             is_restart_requested: desired.restart_trigger.is_some()
                 && desired.restart_trigger != before.restart_trigger,
-            was_kept: before.trust == Trust::Kept && desired.trust == Trust::Issuer,
+            ends_takeover: before.trust == Trust::Kept && desired.trust == Trust::Issuer,
             forces_convergence: forces_convergence(before, desired),
             is_cutover: desired.migration.are_clients_moved && !before.migration.are_clients_moved,
             is_restore_applied: before.restore_trigger() == desired.restore_trigger(),

@@ -66,7 +66,7 @@ pub struct Change {
     /// `restart_trigger` has changed.
     pub is_restart_requested: bool,
     /// `take_over` was removed, so members give up the certificates of the previous tool.
-    pub was_kept: bool,
+    pub ends_takeover: bool,
     /// A changed setting only takes effect under this provider's units, so adopted members
     /// converge.
     pub forces_convergence: bool,

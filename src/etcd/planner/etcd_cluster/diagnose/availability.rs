@@ -10,7 +10,7 @@ use crate::{
         state::{
             cluster::ClusterState,
             inputs::membership::label,
-            interrupted_join::as_added,
+            interrupted_join::as_interrupted_join,
             old_cluster,
             status::{Unavailable, unavailable, why_not_healthy},
         },
@@ -168,7 +168,7 @@ pub(super) fn unmanaged_members(state: &ClusterState<'_>) -> Vec<Problem> {
 
 fn unmanaged_member(state: &ClusterState<'_>, member: &MemberFact) -> Problem {
     let name = label(member);
-    if let Some(added) = as_added(state, member) {
+    if let Some(added) = as_interrupted_join(state, member) {
         // Its own host is not observed.
         let now = AsOf(state.hosts().map(|host| host.now_ms).max().unwrap_or_default());
         return Problem::new(

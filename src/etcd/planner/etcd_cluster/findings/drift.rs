@@ -13,7 +13,7 @@ use crate::{
     },
     name::NodeKey,
     observation::observed::Observed,
-    pki::renewal::unrenewable,
+    pki::renewal::renewal_failure_drift,
     problem::ProblemKind,
 };
 
@@ -88,7 +88,11 @@ pub(crate) fn drift_entries(state: &ClusterState<'_>) -> Vec<Drift> {
             add(key, kind, sentence);
         }
         let renewals = Role::ALL.into_iter().filter_map(|role| {
-            unrenewable(&format!("the {role} certificate"), certificate(role)?, host.now_ms)
+            renewal_failure_drift(
+                &format!("the {role} certificate"),
+                certificate(role)?,
+                host.now_ms,
+            )
         });
         for sentence in renewals.chain(takeover::stale_copies(state, key)) {
             add(key, ProblemKind::Drift, sentence);

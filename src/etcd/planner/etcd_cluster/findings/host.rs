@@ -19,7 +19,7 @@ use crate::{
     host::layout::Layout,
     name::NodeKey,
     observation::facts::HostFacts,
-    release::{archive::Project, binaries::other_archive, version},
+    release::{archive::Project, binaries::archive_mismatch, version},
 };
 
 /// Checks that the configured service user exists.
@@ -70,7 +70,7 @@ pub(super) fn prepared(
 pub(super) fn binaries(desired: &Desired, layout: &Layout<Part>, host: &HostFacts) -> Vec<Finding> {
     let mut found = Finding::all(layout.differences(Part::Binaries, host), Remedy::Install);
     for (project, version) in [(Project::Etcd, &desired.version), (Project::Step, &version::STEP)] {
-        let sentence = other_archive(project, version, host, &desired.archives);
+        let sentence = archive_mismatch(project, version, host, &desired.archives);
         found.extend(sentence.map(|sentence| drifted(sentence, Remedy::Install)));
     }
     found

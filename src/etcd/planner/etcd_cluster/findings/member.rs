@@ -18,7 +18,7 @@ use crate::{
     host::drop_in,
     name::NodeKey,
     observation::facts::{HostFacts, UnitFact},
-    release::{archive::Project, binaries::other_archive},
+    release::{archive::Project, binaries::archive_mismatch},
 };
 
 /// Checks a member of a bootstrapped cluster, where every member should be a healthy voter.
@@ -115,7 +115,8 @@ fn restart_finding(
     // The binary is replaced before the restart.
     let binary_changes = !is_overridden
         && (runs_another
-            || other_archive(Project::Etcd, &desired.version, host, &desired.archives).is_some());
+            || archive_mismatch(Project::Etcd, &desired.version, host, &desired.archives)
+                .is_some());
     (options_changed || binary_changes).then(|| requested(Remedy::Restart))
 }
 

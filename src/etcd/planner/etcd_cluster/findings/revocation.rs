@@ -104,18 +104,18 @@ mod tests {
     fn a_revocation_that_only_the_private_state_has_is_drift() {
         let before = with_lists([&[1, 2], &[1], &[1]]);
         let behind = with_lists([&[1], &[1], &[1]]);
-        let remembered = behind.clone().remembering(&before);
+        let remembered = behind.clone().with_last_known_machines(&before);
         assert_eq!(count(&enabled(), &remembered), [1, 1, 1]);
         let in_apply = behind.with_revoked(&before.revoked());
         assert_eq!(count(&enabled(), &in_apply), [1, 1, 1]);
-        let repaired = with_lists([&[1, 2], &[1, 2], &[1, 2]]).remembering(&before);
+        let repaired = with_lists([&[1, 2], &[1, 2], &[1, 2]]).with_last_known_machines(&before);
         assert_eq!(count(&enabled(), &repaired), [0, 0, 0]);
     }
 
     #[test]
     fn the_private_state_outlasts_all_hosts() {
         let before = with_lists([&[1], &[2], &[]]);
-        let replaced = observed(&desired(3)).remembering(&before);
+        let replaced = observed(&desired(3)).with_last_known_machines(&before);
         let stored = Observed::load(&replaced.store()).expect("this format");
         assert_eq!(stored.expect("facts").revoked(), BTreeSet::from([1, 2]));
     }

@@ -37,7 +37,8 @@ pub(crate) fn warn(view: &View<Desired>, steps: &[Step], diagnostics: &mut Diagn
 pub(crate) fn refuse(view: &View<Desired>, forecast: &StageWalks, diagnostics: &mut Diagnostics) {
     let desired = &view.desired;
     // With other certificates, the apply sees other members and permissions than the refresh did.
-    let changes_credentials = desired.change.former_issuer.is_some() || desired.change.was_kept;
+    let changes_credentials =
+        desired.change.former_issuer.is_some() || desired.change.ends_takeover;
     if changes_credentials {
         return;
     }

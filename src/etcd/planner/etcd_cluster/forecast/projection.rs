@@ -47,7 +47,7 @@ const ANY_LEADER: u64 = u64::MAX;
 /// The facts of the refresh, without those that a plan must not depend on.
 pub(crate) fn forecast_facts(view: &View<Desired>) -> Observed {
     let change = &view.desired.change;
-    let mut observed = if change.former_issuer.is_some() || change.was_kept {
+    let mut observed = if change.former_issuer.is_some() || change.ends_takeover {
         // The apply queries members as a client of the configured CA.
         view.observed.with_members_in_rotation().without_leader()
     } else {

@@ -209,7 +209,7 @@ fn top(desired: &Desired, key: &NodeKey, node: &Node) -> Vec<(String, String)> {
     let gateway = desired.access().serves_http.then(|| (GATEWAY, "true".to_owned()));
     let options = options.into_iter().chain(gateway);
     let options: Vec<_> = options.chain(auth_token(desired, key)).collect();
-    desired.options.in_file(&desired.version, &options)
+    desired.options.configuration_entries(&desired.version, &options)
 }
 
 type Block = (&'static str, Vec<(&'static str, String)>);

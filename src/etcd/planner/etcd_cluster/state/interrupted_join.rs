@@ -21,7 +21,7 @@ use crate::{
 
 /// The manifests that healthy members' hosts record before `step`, if it adds a node that `is_new`,
 /// changes a peer URL, removes a node, or adds a removed node again.
-pub fn notes_before<'a>(
+pub fn manifests_before_step<'a>(
     step: &Step,
     desired: &'a Desired,
     observed: &Observed,
@@ -65,7 +65,7 @@ pub fn notes_before<'a>(
 }
 
 /// Converts an entry of the member list to a former member, if an apply added it.
-pub(crate) fn as_added(state: &ClusterState<'_>, member: &MemberFact) -> Option<Former> {
+pub(crate) fn as_interrupted_join(state: &ClusterState<'_>, member: &MemberFact) -> Option<Former> {
     let peer_url = member.peer_urls.first()?;
     let mut manifests = state.observed_nodes().filter_map(|key| state.manifest(key));
     let key = manifests.find_map(|mut manifest| manifest.added.remove(peer_url))?;
@@ -83,5 +83,5 @@ pub(crate) fn as_added(state: &ClusterState<'_>, member: &MemberFact) -> Option<
 /// The members that an apply added and that `desired` does not contain.
 pub fn added(state: &ClusterState<'_>) -> Vec<Former> {
     let unknown = state.unknown_members().into_iter();
-    unknown.filter_map(|member| as_added(state, member)).collect()
+    unknown.filter_map(|member| as_interrupted_join(state, member)).collect()
 }

@@ -6,14 +6,14 @@ use futures::{StreamExt as _, stream};
 use model::{Attr, Number};
 use planner::{
     backup::{
-        Catalogue, ClusterIdentity, Lineage, Rehearsed, RestoreConfig, RestoreSource, S3Download,
-        S3Place, folder,
+        Catalogue, ClusterIdentity, Lineage, RestoreConfig, RestoreSource, RestoreTestResult,
+        S3Download, S3Place, folder,
     },
     etcd_status::{BackupListing, RecoveryWindow, StoredBackup, Timestamp},
     name::Name,
 };
 use runtime::progress::Progress;
-use store::{Bucket, Checked, Pieces, database};
+use store::{Bucket, Checked, ChunkReader, database};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     sync::mpsc,
@@ -132,7 +132,7 @@ fn list(catalogue: &Catalogue, revisions: Vec<Option<i64>>) -> BackupListing {
             schedule: name.schedule.clone(),
             taken_at: Timestamp(name.taken_s * 1000),
             size_bytes: *size,
-            passed_restore_test: tests.get(name).map(|test| *test != Rehearsed::Failed),
+            passed_restore_test: tests.get(name).map(|test| *test != RestoreTestResult::Failed),
         });
     let windows = catalogue.windows().into_iter().rev().map(|window| RecoveryWindow {
         cluster_id: ClusterIdentity::parse(&window.cluster_id).id.to_owned(),
@@ -182,7 +182,7 @@ async fn write(backup: &Backup, output: &Path, disables_auth: bool) -> Result<()
         let revision = backup.replay.revision;
         let replay = tokio::task::spawn_blocking(move || {
             let progress = Progress::revisions("replaying the deltas");
-            let deltas = BufReader::new(Pieces::new(pieces));
+            let deltas = BufReader::new(ChunkReader::new(pieces));
             database::recover(&place, deltas, revision, |reached| {
                 progress.at(reached.unsigned_abs(), Some(revision.unsigned_abs()));
             })

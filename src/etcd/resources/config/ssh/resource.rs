@@ -260,7 +260,7 @@ impl Resource for WithSsh {
             let nodes = Access::of(&plan.planned).nodes;
             // The plan that Core repeats during the apply would then keep the stored form, which
             // Core accepts only in place of an unknown value.
-            if configured.may_be_respelled(&prior.nodes) {
+            if configured.may_differ_only_in_type(&prior.nodes) {
                 Access::edit(&mut plan.planned, |planned| planned.nodes = Nodes::unknown());
             }
             if let Some(context) = context

@@ -214,7 +214,7 @@ async fn add_members_in_rotation(
     // Such members no longer accept the previous tool's certificates.
     let with_issuer = desired.with(|next| {
         next.trust = Trust::Issuer;
-        next.change.was_kept = false;
+        next.change.ends_takeover = false;
     });
     let queries = desired.nodes.keys().filter_map(|key| {
         let query = EtcdQuery {
@@ -250,10 +250,10 @@ pub(super) fn recorded_calls(desired: &Desired, key: &NodeKey) -> RecordedCalls 
 
 /// How the helper on a node's host reaches its member.
 pub(super) fn member(desired: &Desired, key: &NodeKey) -> EtcdQuery {
-    if desired.change.was_kept {
+    if desired.change.ends_takeover {
         let before = desired.with(|next| {
             next.trust = Trust::Kept;
-            next.change.was_kept = false;
+            next.change.ends_takeover = false;
         });
         return member(&before, key);
     }

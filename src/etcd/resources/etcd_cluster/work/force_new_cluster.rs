@@ -90,7 +90,7 @@ impl ClusterWork<'_> {
     }
 
     async fn start_forced(&self, key: &NodeKey) -> Result<(), HostError> {
-        let items = cluster::written_forced(&self.current_configuration(key), key);
+        let items = cluster::force_new_cluster_files(&self.current_configuration(key), key);
         self.ensure(key, items.clone()).await?;
         self.restart_until_healthy(key).await?;
         // The file is rewritten next, which would hide an edit that the member has loaded in the

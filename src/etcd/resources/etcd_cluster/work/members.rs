@@ -358,7 +358,7 @@ impl ClusterWork<'_> {
     /// Records on the hosts the peer URL that this step adds or removes. One host is enough.
     pub(super) async fn record_peer_url(&self, step: &cluster::Step) -> Result<(), HostError> {
         let is_new = |key: &NodeKey| self.job.view.joining.contains(key);
-        let notes = cluster::notes_before(
+        let notes = cluster::manifests_before_step(
             step,
             self.desired,
             &lock_ignoring_poison(&self.last_observed),

@@ -112,7 +112,7 @@ impl ClusterWork<'_> {
                 binary: String::new(),
                 rules: String::new(),
             }),
-            former: names::kept_before(&desired.name, &desired.version),
+            former: names::upgrade_snapshot_prefix(&desired.name, &desired.version),
         };
         let response = self.hosts.call(key, "KeepSnapshot", rpc!(keep_snapshot, request)).await?;
         Ok(ensured(response.outcome()))

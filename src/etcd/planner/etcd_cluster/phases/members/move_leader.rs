@@ -31,6 +31,6 @@ pub fn limits_shutdown(observed: &Observed, key: &NodeKey) -> bool {
 pub fn tolerates_short_shutdown(observed: &Observed, key: &NodeKey) -> bool {
     let is_crash_unsafe = observed
         .member(key)
-        .is_some_and(|etcd| !formats::etcd::member::survives_a_crash(&etcd.version));
+        .is_some_and(|etcd| !formats::etcd::member::is_crash_safe(&etcd.version));
     observed.is_healthy(key) && !is_crash_unsafe
 }

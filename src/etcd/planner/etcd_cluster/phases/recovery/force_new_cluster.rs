@@ -22,7 +22,7 @@ use crate::{
 const FORCE_NEW_CLUSTER_OPTION: &str = "force-new-cluster: true\n";
 
 /// The files with which a member is started once, to form a new cluster.
-pub fn written_forced(desired: &Desired, key: &NodeKey) -> Vec<Item> {
+pub fn force_new_cluster_files(desired: &Desired, key: &NodeKey) -> Vec<Item> {
     let mut items = written(desired, key, InitialState::Existing);
     for item in &mut items {
         if let Item::File(file) = item

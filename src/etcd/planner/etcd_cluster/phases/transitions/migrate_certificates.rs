@@ -19,7 +19,7 @@ use crate::{
 };
 
 pub(crate) const TRANSITION: Transition =
-    Transition { applies: |desired| desired.change.was_kept, stages };
+    Transition { applies: |desired| desired.change.ends_takeover, stages };
 
 #[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
 fn stages(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt> {
@@ -58,7 +58,7 @@ fn require_new_certificates(
 /// The configuration of each stage. First, all members present certificates from their CA and
 /// accept both kinds. Then they accept only those from their CA.
 pub(crate) fn stages_to_issuer(state: &ClusterState<'_>) -> Vec<Desired> {
-    let configured = state.desired.with(|next| next.change.was_kept = false);
+    let configured = state.desired.with(|next| next.change.ends_takeover = false);
     let both = configured.with(|next| next.trust = Trust::Both);
     let presents_new_certificate = |key: &NodeKey| {
         let stem = state.desired.certificate_stem(key, Role::Peer.as_str());

@@ -46,7 +46,7 @@ pub(crate) fn has_unfinished_rotation(state: &ClusterState<'_>) -> bool {
 pub(crate) fn check_roots(_: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
     let path = desired.trusted_roots.path(&desired.name);
-    if path.is_some() && (desired.trust != Trust::Issuer || desired.change.was_kept) {
+    if path.is_some() && (desired.trust != Trust::Issuer || desired.change.ends_takeover) {
         diagnostics
             .error(
                 Config::TRUSTED_ROOTS,

@@ -57,8 +57,8 @@ pub(crate) fn check_settings(view: &View, _: &ClusterState<'_>, diagnostics: &mu
 
 fn faults(desired: &Desired) -> Diagnostics {
     let mut faults = Diagnostics::default();
-    desired.options.check_use(&mut faults);
-    desired.options.check_patch(&desired.version, &mut faults);
+    desired.options.check_usable_values(&mut faults);
+    desired.options.check_patch_release(&desired.version, &mut faults);
     if desired.trust == Trust::Kept {
         // The gateway fails only the check of names in certificates, which is off during a
         // takeover.

@@ -142,10 +142,10 @@ fn data_left_by_a_failed_scale_up_is_no_split_brain() {
 
 #[test]
 fn a_reverted_scale_down_is_no_split_brain() {
-    use crate::etcd_cluster::{fixture::id, notes_before};
+    use crate::etcd_cluster::{fixture::id, manifests_before_step};
 
     let record = |step: &Step, target: &Desired, facts: &mut Observed| {
-        for (node, manifest) in notes_before(step, target, facts, |_| false) {
+        for (node, manifest) in manifests_before_step(step, target, facts, |_| false) {
             let owner = host_mut(facts, node.as_str()).owner.as_mut();
             owner.expect("an owner").manifest = manifest.to_json();
         }

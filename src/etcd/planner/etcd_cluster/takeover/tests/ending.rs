@@ -16,7 +16,7 @@ fn at_stage(trust: Trust) -> Desired {
 
 #[test]
 fn first_stage_is_resumed_while_a_member_owes_its_restart() {
-    let configured = desired(3).with(|next| next.change.was_kept = true);
+    let configured = desired(3).with(|next| next.change.ends_takeover = true);
     for (written, remaining) in [(Trust::Both, 2), (Trust::Issuer, 1)] {
         let stage = at_stage(written);
         let mut facts = observed(&stage);

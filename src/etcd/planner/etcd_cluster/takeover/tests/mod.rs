@@ -371,7 +371,7 @@ fn members_present_new_certificates_before_old_ones_are_rejected() {
     let kept = requested(3);
     let mut observed = observed(&kept);
     assert_eq!(planned(&kept, &observed), "");
-    let own = desired(3).with(|next| next.change.was_kept = true);
+    let own = desired(3).with(|next| next.change.ends_takeover = true);
     expect![[r#"
         configure all members to present certificates from main
         reconfigure and restart nodes 1, 2, 3 one at a time (the leader last); the cluster keeps serving, unless another member fails

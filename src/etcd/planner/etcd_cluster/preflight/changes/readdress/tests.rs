@@ -11,7 +11,7 @@ use crate::{
         state::{
             cluster::ClusterState,
             inputs::membership::{Standing, standing},
-            interrupted_join::notes_before,
+            interrupted_join::manifests_before_step,
             network::peer_urls::update,
         },
     },
@@ -296,7 +296,7 @@ fn leader_transfers_leadership_before_it_is_readdressed() {
 /// Records on the first host that `node` is about to get its new peer URL.
 fn note(desired: &Desired, observed: &mut Observed, node: &str) {
     let step = update(&ClusterState::new(desired, observed), &key(node)).expect("a step");
-    let (_, manifest) = notes_before(&step, desired, observed, |_| false).swap_remove(0);
+    let (_, manifest) = manifests_before_step(&step, desired, observed, |_| false).swap_remove(0);
     host_mut(observed, "1").owner.as_mut().expect("an owner").manifest = manifest.to_json();
 }
 

@@ -125,7 +125,8 @@ fn remembers_the_machine_of_an_unreachable_host() {
     let known = observed(&desired);
     let mut unreachable = known.clone();
     lose(&mut unreachable, "2");
-    let unreachable = unreachable.remembering(&known).remembering(&Observed::default());
+    let unreachable =
+        unreachable.with_last_known_machines(&known).with_last_known_machines(&Observed::default());
     assert_eq!(unreachable.machine(&key("2")), Some("machine-2"));
     let stored = Observed::load(&unreachable.store()).expect("ours").expect("facts");
     let mut other = known.clone();
@@ -135,7 +136,7 @@ fn remembers_the_machine_of_an_unreachable_host() {
     check_machines(&ClusterState::new(&desired, &other), &stored, &mut diagnostics);
     assert_eq!(diagnostics.0.len(), 1, "{diagnostics:?}");
     // A refresh that observes the host accepts it as the node's machine.
-    let facts = other.clone().remembering(&stored);
+    let facts = other.clone().with_last_known_machines(&stored);
     assert_eq!(facts.machine(&key("2")), Some("machine-9"));
 }
 
