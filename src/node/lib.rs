@@ -44,7 +44,7 @@ mod transit;
     unused_qualifications,
     clippy::allow_attributes_without_reason,
     clippy::pedantic,
-    reason = "generated; the comments are in proto/node.proto"
+    reason = "generated; the comments are in proto/"
 )]
 pub mod proto {
     pub use messages::*;

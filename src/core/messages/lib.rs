@@ -6,7 +6,7 @@
     missing_docs,
     clippy::allow_attributes_without_reason,
     clippy::pedantic,
-    reason = "generated; the comments are in proto/node.proto"
+    reason = "generated; the comments are in proto/"
 )]
 
 include!("gen/node.rs");

@@ -30,7 +30,7 @@ mod codec {
     unreachable_pub,
     clippy::allow_attributes_without_reason,
     clippy::pedantic,
-    reason = "generated; the comments are in proto/node.proto"
+    reason = "generated; the comments are in proto/"
 )]
 mod proto {
     pub use messages::*;
