@@ -14,7 +14,7 @@ use crate::{
     lifecycle::{
         admission,
         check::{self, ALL_WRITES, CREATIONS, Check, JOINS, Stage, row},
-        on_hosts::{self, OnHosts as _},
+        on_hosts::{self, OnHostsExt as _},
         problems,
     },
     observation::observed::Observed,

@@ -24,7 +24,7 @@ use crate::{
         permissions::PUBLIC,
         rendered_file::{RenderedFile, unit_path},
     },
-    lifecycle::on_hosts::OnHosts as _,
+    lifecycle::on_hosts::OnHostsExt as _,
     name::{Name, NodeKey},
     pki::renewal::{TIMER_HELPER, sandbox},
 };

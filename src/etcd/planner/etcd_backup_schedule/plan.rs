@@ -2,7 +2,7 @@
 
 use super::{desired::Desired, findings::findings, step::Step};
 use crate::{
-    lifecycle::{finding, on_hosts::OnHosts as _},
+    lifecycle::{finding, on_hosts::OnHostsExt as _},
     observation::observed::Observed,
 };
 

@@ -8,7 +8,7 @@ use crate::{
     lifecycle::{
         diagnosis::{Diagnosis, READY},
         finding,
-        on_hosts::OnHosts as _,
+        on_hosts::OnHostsExt as _,
     },
     name::NodeKey,
     observation::{facts::HostFacts, observed::Observed},

@@ -10,7 +10,7 @@ use crate::{
         permissions::PUBLIC,
         rendered_file::{RenderedFile, unit_path},
     },
-    lifecycle::on_hosts::OnHosts as _,
+    lifecycle::on_hosts::OnHostsExt as _,
     pki::renewal::Renewal,
 };
 

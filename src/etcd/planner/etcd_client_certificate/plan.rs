@@ -62,7 +62,7 @@ mod tests {
     use super::*;
     use crate::{
         etcd_client_certificate::fixture::{desired, host, observation_of},
-        lifecycle::on_hosts::{OnHosts as _, View},
+        lifecycle::on_hosts::{OnHosts as _, OnHostsExt as _, View},
         name::NodeKey,
     };
 

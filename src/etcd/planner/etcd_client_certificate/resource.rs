@@ -17,7 +17,7 @@ use crate::{
         check::{self, Stage},
         diagnosis::Diagnosis,
         finding::with_new_hosts,
-        on_hosts::{Forecast, OnHosts},
+        on_hosts::{Forecast, OnHosts, OnHostsExt as _},
         volatile_facts,
     },
     name::{Name, NodeKey},

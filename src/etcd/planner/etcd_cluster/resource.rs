@@ -83,14 +83,12 @@ impl OnHosts for Desired {
         let is_accepted = total_loss::is_accepted(self, desired, known);
         let mut recovery = is_accepted.then(|| recovering(desired, self))?;
         // The state pins the backup of the last restore. A plan selects one again.
-        if let Some(restore) = recovery.restore.as_mut().filter(|_| stage == Stage::PlanChange) {
+        if stage == Stage::PlanChange
+            && let Some(restore) = &mut recovery.restore
+        {
             restore.unpin();
         }
         Some(recovery)
-    }
-
-    fn has_surviving_data(&self, observed: &Observed) -> bool {
-        has_unmanaged_data(self, observed)
     }
 
     fn is_on(&self, host: &HostFacts) -> bool {
@@ -107,8 +105,8 @@ impl OnHosts for Desired {
     }
 
     fn lost(&self, before: &Self, observed: &Observed) -> Vec<NodeKey> {
-        let lost_nodes = self.restore.iter().filter(|_| forces_new_cluster(before, self));
-        let lost_nodes = lost_nodes.flat_map(|restore| &restore.lost_nodes);
+        let forced = if forces_new_cluster(before, self) { self.restore.as_ref() } else { None };
+        let lost_nodes = forced.into_iter().flat_map(|restore| &restore.lost_nodes);
         let lost_nodes = lost_nodes.filter_map(|key| NodeKey::parse(key).ok());
         let unlisted = ClusterState::new(self, observed).absent().into_iter();
         lost_nodes.chain(unlisted.cloned()).collect()
@@ -151,7 +149,8 @@ impl OnHosts for Desired {
     }
 
     fn diagnose(&self, observed: &Observed) -> Diagnosis {
-        diagnose(&ClusterState::new(self, observed))
+        let has_surviving_data = has_unmanaged_data(self, observed);
+        Diagnosis { has_surviving_data, ..diagnose(&ClusterState::new(self, observed)) }
     }
 
     fn upgraded_file(&self, key: &NodeKey, host: &HostFacts) -> Option<RenderedFile> {

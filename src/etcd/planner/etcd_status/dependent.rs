@@ -9,7 +9,10 @@ use crate::{
     etcd_backup_schedule::{self, missing_backup, newest_record},
     etcd_client_certificate,
     etcd_rbac::{self, Rules},
-    lifecycle::{on_hosts::OnHosts, problems},
+    lifecycle::{
+        on_hosts::{OnHosts, OnHostsExt as _},
+        problems,
+    },
     observation::observed::Observed,
     problem::{Problem, ProblemKind},
 };

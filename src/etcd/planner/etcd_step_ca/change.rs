@@ -3,7 +3,7 @@
 use model::Diagnostics;
 
 use super::{config::Config, copies, desired::View};
-use crate::{config::common::Common, lifecycle::on_hosts::OnHosts as _};
+use crate::{config::common::Common, lifecycle::on_hosts::OnHostsExt as _};
 
 /// Rejects changes to immutable attributes, and a change that would leave no node with the keys.
 pub(super) fn refuse(view: &View, diagnostics: &mut Diagnostics) {

@@ -15,7 +15,7 @@ use crate::{
         dead_host::Impact,
         diagnosis::{Diagnosis, READY},
         finding,
-        on_hosts::OnHosts as _,
+        on_hosts::OnHostsExt as _,
         problems,
     },
     name::NodeKey,

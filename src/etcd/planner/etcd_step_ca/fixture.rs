@@ -10,7 +10,7 @@ use crate::{
     config::common::Common,
     fixture::{self, node, running, written},
     host::rendered_file::sha256,
-    lifecycle::on_hosts::OnHosts as _,
+    lifecycle::on_hosts::OnHostsExt as _,
     name::NodeKey,
     observation::facts::{CaFact, Fact, FileFact, HostFacts, OwnerFact, UnitFact},
     release::{checksums::Archives, version},

@@ -11,7 +11,7 @@ use semver::Version;
 use super::{Desired, View, copies};
 use crate::{
     config::common::Common,
-    lifecycle::{leave, on_hosts::OnHosts as _},
+    lifecycle::{leave, on_hosts::OnHostsExt as _},
     observation::{
         facts::{Fact, HostFacts},
         generation::Generation,
@@ -106,6 +106,7 @@ pub fn refuse_former_host(view: &View, diagnostics: &mut Diagnostics) {
 mod tests {
     use super::*;
     use crate::etcd_step_ca::fixture::{bare, pair, pair_hosts, read, two};
+    use crate::lifecycle::on_hosts::OnHosts as _;
 
     /// Node 1 moves from a wiped host to one that has an active copy.
     fn moving(change: impl Fn(&mut Desired, &mut HostFacts, &mut HostFacts)) -> View {

@@ -22,7 +22,7 @@ use crate::{
         check::{self, Stage},
         diagnosis::Diagnosis,
         finding,
-        on_hosts::{Forecast, OnHosts},
+        on_hosts::{Forecast, OnHosts, OnHostsExt as _},
         volatile_facts,
     },
     name::{Name, NodeKey},

@@ -16,7 +16,7 @@ use crate::{
         diagnosis::READY,
         identity::{consent_if_rebuilt, name_unknown},
         machines::Machines,
-        on_hosts::{OnHosts, View, check_departures, departures, titled},
+        on_hosts::{OnHosts, OnHostsExt as _, View, check_departures, departures, titled},
         read_only, timer_helper,
     },
     observation::observed::Observed,

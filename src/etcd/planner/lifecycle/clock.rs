@@ -7,7 +7,7 @@ use model::Diagnostics;
 
 use crate::{
     config::node::NodeConfig,
-    lifecycle::on_hosts::OnHosts,
+    lifecycle::on_hosts::{OnHosts, OnHostsExt as _},
     observation::observed::Observed,
     problem::{Problem, ProblemKind},
 };

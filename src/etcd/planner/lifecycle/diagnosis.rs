@@ -28,13 +28,21 @@ pub struct Diagnosis {
     pub status: String,
     /// The consequence of each unreachable host, if the resource has one to report.
     pub impacts: BTreeMap<NodeKey, Impact>,
+    /// Whether its data has survived on a host that no longer has the resource. It then stays in
+    /// the state, so that a recovery keeps its ID.
+    pub has_surviving_data: bool,
 }
 
 impl Diagnosis {
     /// Sorts the drift, and keeps the order of the other problems.
     pub(crate) fn new(mut problems: Vec<Problem>, status: impl Into<String>) -> Self {
         problems.sort_by(|one, other| one.drift_sentence().cmp(&other.drift_sentence()));
-        Self { problems, status: status.into(), impacts: BTreeMap::new() }
+        Self {
+            problems,
+            status: status.into(),
+            impacts: BTreeMap::new(),
+            has_surviving_data: false,
+        }
     }
 
     /// The differences that an apply repairs, one sentence each.

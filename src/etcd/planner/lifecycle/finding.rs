@@ -3,7 +3,7 @@
 
 use crate::{
     host::layout::Cause,
-    lifecycle::on_hosts::{OnHosts, View},
+    lifecycle::on_hosts::{OnHosts, OnHostsExt as _, View},
     name::NodeKey,
     observation::{
         facts::{Fact, HostFacts, UnitFact},

@@ -33,7 +33,7 @@ use crate::{
     lifecycle::{
         leave,
         machine_change::MachineChange,
-        on_hosts::{OnHosts, View},
+        on_hosts::{OnHosts, OnHostsExt as _, View},
     },
     name::NodeKey,
     observation::{

@@ -1,6 +1,7 @@
 //! The checks, findings and steps that all resources on hosts share.
 
 pub(crate) mod admission;
+pub mod apply;
 pub mod assessment;
 pub mod check;
 pub mod clock;

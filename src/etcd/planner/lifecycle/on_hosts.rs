@@ -72,8 +72,10 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     /// Nodes that this change can do without. If their hosts are unreachable, it does not wait for
     /// their locks. By default, a repair does without any host that is down.
     fn lost(&self, before: &Self, observed: &Observed) -> Vec<NodeKey> {
-        let down = self.nodes().keys().filter(|key| observed.host(key).is_none());
-        down.filter(|_| !before.differs_from(self)).cloned().collect()
+        if before.differs_from(self) {
+            return Vec::new();
+        }
+        self.nodes().keys().filter(|key| observed.host(key).is_none()).cloned().collect()
     }
 
     /// Refuses a run that may destroy the machines of these nodes, if the resource would not
@@ -87,12 +89,6 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     /// and `known` does not contradict that.
     fn recreated(&self, _desired: &Self, _known: &Observed, _stage: Stage) -> Option<Self> {
         None
-    }
-
-    /// Whether its data has survived on a host that no longer has the resource. It then stays in
-    /// the state, so that a recovery keeps its ID.
-    fn has_surviving_data(&self, _observed: &Observed) -> bool {
-        false
     }
 
     /// Whether a host has the resource. An unfinished attempt to create it again does not count.
@@ -123,11 +119,6 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     #[must_use]
     fn settings(&self) -> Self;
 
-    /// Whether the other configuration changes anything on the hosts.
-    fn differs_from(&self, desired: &Self) -> bool {
-        self.settings() != desired.settings()
-    }
-
     /// The announced steps of a creation, which depend on no host.
     fn announce_creation(&self, answers: &Self::Answers) -> Vec<String>;
 
@@ -153,6 +144,22 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         None
     }
 
+    /// Whether the observations differ in nothing that a plan or a user would notice.
+    fn is_same(&self, now: &Observed, before: &Observed) -> bool;
+
+    /// The owner whose `etcd-node leave --forgotten` also removes this resource.
+    fn leaves_with(&self) -> Option<String> {
+        None
+    }
+}
+
+/// What follows from [`OnHosts`] in the same way for every resource.
+pub trait OnHostsExt: OnHosts {
+    /// Whether the other configuration changes anything on the hosts.
+    fn differs_from(&self, desired: &Self) -> bool {
+        self.settings() != desired.settings()
+    }
+
     /// The differences on the observed hosts that are specific to the resource type.
     fn drift(&self, observed: &Observed) -> Vec<String> {
         self.diagnose(observed).drift()
@@ -168,9 +175,6 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         let subject = titled::<Self>(self.name().as_str());
         Diagnostics(problems.into_iter().filter_map(|problem| problem.warning(&subject)).collect())
     }
-
-    /// Whether the observations differ in nothing that a plan or a user would notice.
-    fn is_same(&self, now: &Observed, before: &Observed) -> bool;
 
     /// A node's name in messages: `node 1 (10.0.1.10)`.
     fn label(&self, key: &NodeKey) -> String {
@@ -198,16 +202,13 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         joining.map(|(key, _)| key.clone()).collect()
     }
 
-    /// The owner whose `etcd-node leave --forgotten` also removes this resource.
-    fn leaves_with(&self) -> Option<String> {
-        None
-    }
-
     /// Its owner name in the hosts' ledgers.
     fn owner(&self) -> String {
         owner::<Self>(self.name())
     }
 }
+
+impl<D: OnHosts> OnHostsExt for D {}
 
 /// The owner name of a resource in the hosts' ledgers.
 pub fn owner<D: OnHosts>(name: &Name) -> String {
@@ -406,9 +407,10 @@ pub(crate) fn refuse_unreachable_new_hosts<D: OnHosts>(
 /// behind that must not stay.
 pub(crate) fn check_departures<D: OnHosts>(view: &View<D>) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
-    let Some(before) = view.before.as_ref().filter(|_| !D::LEAVES_DEAD_HOSTS) else {
+    let Some(before) = &view.before else { return diagnostics };
+    if D::LEAVES_DEAD_HOSTS {
         return diagnostics;
-    };
+    }
     for (key, why) in view.leaving_unobserved() {
         let summary = format!("Cannot remove the {} from {}", D::WHAT, before.label(&key));
         let detail = format!("The host could not be observed: {why}. Nothing was changed.");

@@ -8,7 +8,7 @@ use crate::{
         check::Stage,
         clock,
         diagnosis::Diagnosis,
-        on_hosts::{OnHosts, View},
+        on_hosts::{OnHosts, OnHostsExt as _, View},
         read_only, timer_helper,
     },
     observation::observed::Observed,

@@ -16,7 +16,7 @@ use crate::{
         managed::Managed,
         rendered_file::{RenderedFile, sha256},
     },
-    lifecycle::on_hosts::OnHosts,
+    lifecycle::on_hosts::{OnHosts, OnHostsExt as _},
     name::NodeKey,
     observation::{
         facts::{HostFacts, LoginFiles},

@@ -8,7 +8,7 @@ use crate::{
         item::Item,
         rendered_file::{RenderedFile, sha256},
     },
-    lifecycle::on_hosts::{OnHosts, View},
+    lifecycle::on_hosts::{OnHosts, OnHostsExt as _, View},
     name::NodeKey,
     observation::{
         facts::{Fact, HostFacts, Installation},

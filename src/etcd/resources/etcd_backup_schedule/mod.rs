@@ -15,7 +15,10 @@ use planner::{
         secrets::{missing_for_creation, require},
         service, signs_certificate, timers, updates,
     },
-    lifecycle::{check::Stage, on_hosts::OnHosts as _},
+    lifecycle::{
+        check::Stage,
+        on_hosts::{OnHosts as _, OnHostsExt as _},
+    },
     name::NodeKey,
     observation::observed::Observed,
     release::checksums::Archives,
@@ -37,29 +40,21 @@ use crate::{
 
 pub(crate) struct EtcdBackupSchedule;
 
-impl Hosted for Config {}
-
-impl ResourceType for EtcdBackupSchedule {
-    type Config = Config;
-    type Desired = Desired;
-
-    // Otherwise its timer and credentials would stay on hosts, in no state.
-    const ROLLS_BACK_CREATION: bool = true;
-
-    fn read(values: &Config, _archives: &Archives, diagnostics: &mut Diagnostics) -> Read<Desired> {
-        config::read(values, diagnostics)
-    }
-
-    fn complete(change: &Change<Config>, planned: &mut Config, _archives: &Archives) {
+impl Hosted for Config {
+    fn complete(change: &Change<Self>, planned: &mut Self, _archives: &Archives) {
         config::complete(&change.config, planned);
     }
 
-    fn check(values: &Config, _archives: &Archives) -> Diagnostics {
+    fn check(values: &Self, _archives: &Archives) -> Diagnostics {
         config::check(values)
     }
 
+    fn check_configuration(config: &Self) -> Diagnostics {
+        config.check_access_keys()
+    }
+
     /// Only steps need the write-only attributes.
-    fn check_plan(change: &Change<Config>, planned: &Config) -> Diagnostics {
+    fn check_plan(change: &Change<Self>, planned: &Self) -> Diagnostics {
         if planned.common.reports.change_plan == change.prior.common.reports.change_plan {
             return Diagnostics::new();
         }
@@ -76,9 +71,17 @@ impl ResourceType for EtcdBackupSchedule {
         }
         found
     }
+}
 
-    fn check_configuration(config: &Config) -> Diagnostics {
-        config.check_access_keys()
+impl ResourceType for EtcdBackupSchedule {
+    type Config = Config;
+    type Desired = Desired;
+
+    // Otherwise its timer and credentials would stay on hosts, in no state.
+    const ROLLS_BACK_CREATION: bool = true;
+
+    fn read(values: &Config, _archives: &Archives, diagnostics: &mut Diagnostics) -> Read<Desired> {
+        config::read(values, diagnostics)
     }
 
     fn require_secrets(config: &Config, view: &View) -> Result<(), Diagnostic> {
@@ -88,12 +91,8 @@ impl ResourceType for EtcdBackupSchedule {
         config::require_secrets(config, view, &updates(view))
     }
 
-    fn set_derived(state: &mut Config, desired: &Desired) {
-        state.location = desired.location().into();
-    }
-
-    fn mark_derived_unknown(planned: &mut Config) {
-        planned.location = Attr::unknown();
+    fn set_derived(state: &mut Config, desired: Option<&Desired>) {
+        state.location = desired.map_or_else(Attr::unknown, |desired| desired.location().into());
     }
 
     fn request(desired: &Desired, key: &NodeKey, _stage: Stage) -> ObserveRequest {

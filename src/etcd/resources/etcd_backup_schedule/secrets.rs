@@ -8,7 +8,7 @@ use host::{
 use planner::{
     backup::{SecretName, Secrets, secrets_file},
     etcd_backup_schedule::secrets::{SecretsUpdate, intact, may_have},
-    lifecycle::on_hosts::OnHosts as _,
+    lifecycle::on_hosts::OnHostsExt as _,
     name::NodeKey,
 };
 use runtime::diagnostics::HostError;

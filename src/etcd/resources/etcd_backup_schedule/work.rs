@@ -12,7 +12,7 @@ use host::{
 use planner::{
     backup::talos::credentials,
     etcd_backup_schedule::{CREDENTIALS_MODE, Manifest, installed, secrets::SecretsUpdate, timers},
-    lifecycle::on_hosts::OnHosts as _,
+    lifecycle::on_hosts::OnHostsExt as _,
     name::NodeKey,
 };
 use runtime::{diagnostics::HostError, executor::Ensure};

@@ -13,7 +13,7 @@ use planner::{
         Config, Desired, Step, View, plan, queries, renewing, unannounced_reload, units,
     },
     etcd_cluster::is_scope,
-    lifecycle::{check::Stage, on_hosts::OnHosts as _},
+    lifecycle::{check::Stage, on_hosts::OnHostsExt as _},
     name::NodeKey,
     observation::observed::Observed,
     release::checksums::Archives,
@@ -38,7 +38,21 @@ pub(crate) use ephemeral::EphemeralCertificate;
 
 pub(crate) struct EtcdClientCertificate;
 
-impl Hosted for Config {}
+impl Hosted for Config {
+    fn complete(change: &Change<Self>, planned: &mut Self, _archives: &Archives) {
+        planned.complete(&change.config);
+    }
+
+    fn check(config: &Self, _archives: &Archives) -> Diagnostics {
+        let mut diagnostics = config.check_cluster();
+        diagnostics.extend(revocation::check_cluster(&config.revoke_on_destroy, &config.cluster));
+        diagnostics
+    }
+
+    fn check_removal(state: &Self) -> Diagnostics {
+        revocation::announce(&state.revoke_on_destroy, &state.cluster)
+    }
+}
 
 impl ResourceType for EtcdClientCertificate {
     type Config = Config;
@@ -48,26 +62,16 @@ impl ResourceType for EtcdClientCertificate {
         config::read(values, diagnostics)
     }
 
-    fn complete(change: &Change<Config>, planned: &mut Config, _archives: &Archives) {
-        planned.complete(&change.config);
-    }
-
-    fn check(config: &Config, _archives: &Archives) -> Diagnostics {
-        let mut diagnostics = config.check_cluster();
-        diagnostics.extend(revocation::check_cluster(&config.revoke_on_destroy, &config.cluster));
-        diagnostics
-    }
-
     fn reserve(context: &Context, planned: &Config) -> Diagnostics {
         config::reserve_paths(context, planned)
     }
 
-    fn set_derived(state: &mut Config, _desired: &Desired) {
-        state.set_apiserver_flags();
-    }
-
-    fn mark_derived_unknown(planned: &mut Config) {
-        planned.apiserver_flags = Attr::unknown();
+    fn set_derived(state: &mut Config, desired: Option<&Desired>) {
+        if desired.is_some() {
+            state.set_apiserver_flags();
+        } else {
+            state.apiserver_flags = Attr::unknown();
+        }
     }
 
     fn request(desired: &Desired, _key: &NodeKey, _stage: Stage) -> ObserveRequest {
@@ -122,10 +126,6 @@ impl ResourceType for EtcdClientCertificate {
             job.desired = &desired;
             run_steps::<Self>(job, limits).await
         })
-    }
-
-    fn check_removal(state: &Config) -> Diagnostics {
-        revocation::announce(&state.revoke_on_destroy, &state.cluster)
     }
 
     /// Revokes first, because a compromised host may no longer be reachable.

@@ -6,7 +6,7 @@ use formats::unit_state::ActiveState;
 use host::proto::{ObserveRequest, UnitFact, control_unit_request::Verb, failure::Kind};
 use planner::{
     etcd_client_certificate::{path_unit, reload_stem},
-    lifecycle::on_hosts::OnHosts as _,
+    lifecycle::on_hosts::OnHostsExt as _,
     name::NodeKey,
 };
 use runtime::{

@@ -3,7 +3,7 @@
 use host::proto::{Consumer, control_unit_request::Verb};
 use planner::{
     etcd_client_certificate::{Manifest, installed, path_unit, subject, units},
-    lifecycle::on_hosts::OnHosts as _,
+    lifecycle::on_hosts::OnHostsExt as _,
     name::NodeKey,
 };
 use runtime::{diagnostics::HostError, executor::Ensure};

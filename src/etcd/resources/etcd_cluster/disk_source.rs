@@ -8,7 +8,7 @@ use planner::{
         copies::{find_database, old_directories},
         names,
     },
-    lifecycle::on_hosts::OnHosts as _,
+    lifecycle::on_hosts::OnHostsExt as _,
 };
 use runtime::diagnostics::HostError;
 

@@ -7,7 +7,7 @@ use model::{Diagnostics, Path};
 use planner::{
     config::{cluster_handle::ClusterHandle, timeouts::Operation},
     etcd_cluster::{Config, Desired, Observed, Plan, View, plan},
-    lifecycle::{check::Stage, on_hosts::OnHosts as _},
+    lifecycle::{check::Stage, on_hosts::OnHostsExt as _},
 };
 use runtime::diagnostics::{self, ToDiagnostic};
 

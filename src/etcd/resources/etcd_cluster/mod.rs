@@ -62,6 +62,37 @@ use crate::{
 pub(crate) struct EtcdCluster;
 
 impl Hosted for Config {
+    fn complete(change: &Change<Self>, planned: &mut Self, archives: &Archives) {
+        planned.complete(&change.prior, &change.config, archives);
+    }
+
+    fn check(config: &Self, archives: &Archives) -> Diagnostics {
+        let mut diagnostics = config.check_pins(archives);
+        diagnostics.extend(final_snapshot::check(&config.final_snapshot));
+        diagnostics.extend(restore::point_in_time::check(&config.restore.or_default()));
+        diagnostics
+    }
+
+    fn check_configuration(config: &Self) -> Diagnostics {
+        let mut diagnostics = issuer_handle::warn(&config.issuer.or_default());
+        diagnostics.extend_in(Config::RESTORE, config.restore.or_default().check());
+        diagnostics
+    }
+
+    fn check_plan(change: &Change<Self>, planned: &Self) -> Diagnostics {
+        let prior = change.prior.restore.or_default();
+        let planned = planned.restore.or_default();
+        let mut diagnostics = restore::check_change(&prior, &planned);
+        if change.is_creation() {
+            diagnostics.extend(change.config.check_default_version());
+        }
+        diagnostics
+    }
+
+    fn check_removal(state: &Self) -> Diagnostics {
+        final_snapshot::check_removal(&state.final_snapshot)
+    }
+
     fn without_revertible(&self) -> Option<Self> {
         Some(self.irreversible())
     }
@@ -80,41 +111,22 @@ impl ResourceType for EtcdCluster {
         config::read(values, archives, diagnostics)
     }
 
-    fn complete(change: &Change<Config>, planned: &mut Config, archives: &Archives) {
-        planned.complete(&change.prior, &change.config, archives);
-    }
-
-    fn check(config: &Config, archives: &Archives) -> Diagnostics {
-        let mut diagnostics = config.check_pins(archives);
-        diagnostics.extend(final_snapshot::check(&config.final_snapshot));
-        diagnostics.extend(restore::point_in_time::check(&config.restore.or_default()));
-        diagnostics
-    }
-
-    fn check_plan(change: &Change<Config>, planned: &Config) -> Diagnostics {
-        let prior = change.prior.restore.or_default();
-        let planned = planned.restore.or_default();
-        let mut diagnostics = restore::check_change(&prior, &planned);
-        if change.is_creation() {
-            diagnostics.extend(change.config.check_default_version());
-        }
-        diagnostics
-    }
-
     fn reserve(context: &Context, planned: &Config) -> Diagnostics {
         unused::note(context, planned);
         restored::note(context, planned);
         Diagnostics::new()
     }
 
-    fn check_configuration(config: &Config) -> Diagnostics {
-        let mut diagnostics = issuer_handle::warn(&config.issuer.or_default());
-        diagnostics.extend_in(Config::RESTORE, config.restore.or_default().check());
-        diagnostics
-    }
-
     /// Only plans call this, so it can forget what a recreation restores again.
-    fn set_derived(state: &mut Config, desired: &Desired) {
+    fn set_derived(state: &mut Config, desired: Option<&Desired>) {
+        let Some(desired) = desired else {
+            state.members = Attr::unknown();
+            state.endpoints = Attr::unknown();
+            state.endpoints_joined = Attr::unknown();
+            state.client_certificate = Attr::unknown();
+            state.cluster = Attr::unknown();
+            return;
+        };
         if desired.change.predecessor.is_some() {
             state.expect_restore();
         }
@@ -152,14 +164,6 @@ impl ResourceType for EtcdCluster {
             let restore = desired.restore.as_ref();
             state.restored_from = restore.map(|_| backup_to_restore(desired, observed)).into();
         }
-    }
-
-    fn mark_derived_unknown(planned: &mut Config) {
-        planned.members = Attr::unknown();
-        planned.endpoints = Attr::unknown();
-        planned.endpoints_joined = Attr::unknown();
-        planned.client_certificate = Attr::unknown();
-        planned.cluster = Attr::unknown();
     }
 
     fn complete_probed<'a>(
@@ -289,10 +293,6 @@ impl ResourceType for EtcdCluster {
              from {}/consumers.json on the CA host.",
             desired.name, desired.issuer.directory
         )
-    }
-
-    fn check_removal(state: &Config) -> Diagnostics {
-        final_snapshot::check_removal(&state.final_snapshot)
     }
 
     fn plan_removal<'a>(

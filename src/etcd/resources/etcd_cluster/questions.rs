@@ -11,7 +11,7 @@ use planner::{
         Answers, ClusterState, Config, Desired, Observed, Question, Registered, View, leftovers,
         names, questions,
     },
-    lifecycle::{check::Stage, on_hosts::OnHosts as _},
+    lifecycle::{check::Stage, on_hosts::OnHostsExt as _},
     name::NodeKey,
     observation::facts::Fact,
 };

@@ -332,7 +332,7 @@ impl EtcdRbac {
             );
             return Err(diagnostics);
         };
-        EtcdCluster::set_derived(&mut cluster, &desired);
+        EtcdCluster::set_derived(&mut cluster, Some(&desired));
 
         let mut state =
             Config { cluster: cluster.cluster, nodes: cluster.common.nodes, ..Config::default() };

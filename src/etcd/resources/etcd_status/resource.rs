@@ -7,7 +7,10 @@ use model::{Diagnostics, Model as _, Value};
 use planner::{
     config::node::NodeConfig,
     etcd_backup_schedule, etcd_client_certificate, etcd_cluster, etcd_rbac, etcd_step_ca,
-    lifecycle::{check::Stage, on_hosts::OnHosts},
+    lifecycle::{
+        check::Stage,
+        on_hosts::{OnHosts, OnHostsExt as _},
+    },
     name::{Name, NodeKey},
     release::checksums::Archives,
 };

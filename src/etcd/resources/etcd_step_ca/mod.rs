@@ -37,7 +37,41 @@ use crate::{
 
 pub(crate) struct EtcdStepCa;
 
-impl Hosted for Config {}
+impl Hosted for Config {
+    fn check_configuration(config: &Self) -> Diagnostics {
+        let mut diagnostics = Diagnostics::new();
+        issuer_handle::check_fingerprint(
+            Config::RESTORE,
+            &config.restore.or_default().root_fingerprint,
+            &mut diagnostics,
+        );
+        diagnostics
+            .extend_in(Config::RESTORE, RestoreConfig::from(config.restore.or_default()).check());
+        diagnostics
+    }
+
+    fn check_plan(change: &Change<Self>, planned: &Self) -> Diagnostics {
+        let restore = |values: &Self| values.restore.or_default().into();
+        crate::restore::check_change(&restore(&change.prior), &restore(planned))
+    }
+
+    fn check_removal(state: &Self) -> Diagnostics {
+        let Some(unit) = state.take_over_unit.cloned() else {
+            return Diagnostics::new();
+        };
+        let detail = format!(
+            "{unit} stays stopped, so the previous tool's certificates are no longer renewed. Its \
+             keys stay on the hosts, even with delete_data."
+        );
+        let hint = format!(
+            "To return to that CA, run `systemctl enable --now {unit}` on its former active host \
+             after the destroy."
+        );
+        Diagnostic::warning("Destroying the CA does not restart the one that it took over", detail)
+            .with_hint(hint)
+            .into()
+    }
+}
 
 impl ResourceType for EtcdStepCa {
     type Config = Config;
@@ -50,23 +84,6 @@ impl ResourceType for EtcdStepCa {
         config::read(values, archives, diagnostics)
     }
 
-    fn check_plan(change: &Change<Config>, planned: &Config) -> Diagnostics {
-        let restore = |values: &Config| values.restore.or_default().into();
-        crate::restore::check_change(&restore(&change.prior), &restore(planned))
-    }
-
-    fn check_configuration(config: &Config) -> Diagnostics {
-        let mut diagnostics = Diagnostics::new();
-        issuer_handle::check_fingerprint(
-            Config::RESTORE,
-            &config.restore.or_default().root_fingerprint,
-            &mut diagnostics,
-        );
-        diagnostics
-            .extend_in(Config::RESTORE, RestoreConfig::from(config.restore.or_default()).check());
-        diagnostics
-    }
-
     fn reserve(context: &Context, planned: &Config) -> Diagnostics {
         if let Some(name) = planned.common.name.known().filter(|_| planned.generates_root()) {
             context.note_generated_root(name);
@@ -75,7 +92,12 @@ impl ResourceType for EtcdStepCa {
     }
 
     /// The fingerprint is unknown until the root exists.
-    fn set_derived(state: &mut Config, desired: &Desired) {
+    fn set_derived(state: &mut Config, desired: Option<&Desired>) {
+        let Some(desired) = desired else {
+            state.issuer = Attr::unknown();
+            state.urls = Attr::unknown();
+            return;
+        };
         let handle = desired.issuer();
         state.urls = handle.urls.iter().cloned().collect();
         let issuer = issuer_handle::value(&handle, &desired.provisioner, &state.common.nodes);
@@ -100,13 +122,8 @@ impl ResourceType for EtcdStepCa {
             }
             let desired =
                 Desired { root_fingerprint: Some(ca.root_fingerprint.clone()), ..desired.clone() };
-            Self::set_derived(state, &desired);
+            Self::set_derived(state, Some(&desired));
         }
-    }
-
-    fn mark_derived_unknown(planned: &mut Config) {
-        planned.issuer = Attr::unknown();
-        planned.urls = Attr::unknown();
     }
 
     fn request(desired: &Desired, key: &NodeKey, stage: Stage) -> ObserveRequest {
@@ -165,23 +182,6 @@ impl ResourceType for EtcdStepCa {
             desired.label(&desired.active),
             planner::etcd_step_ca::unit(desired.instance.as_ref())
         )
-    }
-
-    fn check_removal(state: &Config) -> Diagnostics {
-        let Some(unit) = state.take_over_unit.cloned() else {
-            return Diagnostics::new();
-        };
-        let detail = format!(
-            "{unit} stays stopped, so the previous tool's certificates are no longer renewed. Its \
-             keys stay on the hosts, even with delete_data."
-        );
-        let hint = format!(
-            "To return to that CA, run `systemctl enable --now {unit}` on its former active host \
-             after the destroy."
-        );
-        Diagnostic::warning("Destroying the CA does not restart the one that it took over", detail)
-            .with_hint(hint)
-            .into()
     }
 
     fn plan_removal<'a>(

@@ -15,7 +15,7 @@ use planner::{
     etcd_step_ca as planner_ca,
     etcd_step_ca::{Desired, Observed, Part, Step},
     host::item::Item,
-    lifecycle::on_hosts::OnHosts as _,
+    lifecycle::on_hosts::OnHostsExt as _,
     name::NodeKey,
     observation::facts::Fact,
     release::{binaries::step_binary, version},

@@ -8,7 +8,7 @@ use planner::{
     config::{common::Common, timeouts::Operation},
     lifecycle::{
         check::Stage,
-        on_hosts::{OnHosts, View, refuse_survivors},
+        on_hosts::{OnHosts, OnHostsExt as _, View, refuse_survivors},
     },
     observation::{facts::Fact, generation::Generation, observed::Observed},
 };
@@ -16,11 +16,11 @@ use runtime::{diagnostics, executor::Error, setup::ready};
 use tf_plugin::provider::{Change, Outcome};
 
 use super::{
-    Event, Job, ResourceType, RunResult, Target, deletion, generation,
+    Event, Job, ResourceType, RunResult, Target,
+    attributes::Hosted as _,
+    deletion, generation,
     observe::{PROBE_TIMEOUT, observe},
-    reservation, resume,
-    settings::Hosted as _,
-    stored,
+    reservation, resume, stored,
 };
 use crate::{
     context::{Context, Setup},

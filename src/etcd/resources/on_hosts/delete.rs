@@ -5,14 +5,14 @@ use planner::{
     config::timeouts::Operation,
     lifecycle::{
         check::Stage,
-        on_hosts::{OnHosts, View},
+        on_hosts::{OnHosts, OnHostsExt as _, View},
     },
     observation::observed::Observed,
 };
 use runtime::{diagnostics::ToDiagnostic, setup::ready};
 use tf_plugin::provider::{Current, Outcome};
 
-use super::{Event, ResourceType, Target, deletion, generation, settings::Hosted as _};
+use super::{Event, ResourceType, Target, attributes::Hosted, deletion, generation};
 use crate::{context::Setup, remote::session};
 
 /// Checks a planned removal.
@@ -55,7 +55,7 @@ fn check<K: ResourceType>(state: &K::Config) -> Diagnostics {
     let common = state.common();
     let mut diagnostics =
         deletion::protected(&common.deletion_protection, &common.name, K::Desired::WHAT);
-    diagnostics.extend(K::check_removal(state));
+    diagnostics.extend(<K::Config as Hosted>::check_removal(state));
     diagnostics
 }
 

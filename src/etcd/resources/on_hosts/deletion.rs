@@ -6,7 +6,10 @@ use host::{SshTarget, proto::RemoveRequest, rpc};
 use model::{Attr, Diagnostic, Diagnostics, Path};
 use planner::{
     config::{common::Common, shell::ssh_command, timeouts::Operation},
-    lifecycle::{leave::AsOf, on_hosts::OnHosts},
+    lifecycle::{
+        leave::AsOf,
+        on_hosts::{OnHosts, OnHostsExt as _},
+    },
 };
 use runtime::diagnostics::ToDiagnostic;
 

@@ -7,7 +7,7 @@ use planner::{
     backup::{RESTORE, RestoreConfig},
     config::common::Common,
     host::rendered_file::sha256,
-    lifecycle::{on_hosts::OnHosts as _, state_age::StateAge},
+    lifecycle::{on_hosts::OnHostsExt as _, state_age::StateAge},
     observation::{
         generation::{Digests, Generation},
         observed::{Observed, Planned},
@@ -17,8 +17,10 @@ use serde_json::Value as Json;
 use tf_plugin::provider::Change;
 
 use super::{
-    Event, OBSERVE_TIMEOUT, ResourceType, Target, identity,
-    settings::{Hosted, with_settings, without_hosts},
+    Event, OBSERVE_TIMEOUT, ResourceType, Target,
+    attributes::Hosted,
+    identity,
+    settings::{with_settings, without_hosts},
     titled,
 };
 use crate::remote::{hosts::observe_records, requests::ensure};

@@ -8,7 +8,7 @@ use planner::{
         check::Stage,
         clock,
         identity::refuse_clones,
-        on_hosts::{OnHosts as _, View},
+        on_hosts::{OnHosts as _, OnHostsExt as _, View},
     },
     observation::{facts::Fact, observed::Observed},
 };

@@ -9,15 +9,15 @@ use planner::{
     lifecycle::{
         check::Stage,
         leave::{self, AsOf, OLDER_HELPER},
-        on_hosts::{OnHosts, View},
+        on_hosts::{OnHosts, OnHostsExt as _, View},
     },
     observation::{facts::Fact, observed::Observed},
 };
 use tf_plugin::provider::Change;
 
 use super::{
-    ResourceType, Target, delete::remove_from_hosts, leave_command, observe::PROBE_TIMEOUT,
-    settings::Hosted as _,
+    ResourceType, Target, attributes::Hosted as _, delete::remove_from_hosts, leave_command,
+    observe::PROBE_TIMEOUT,
 };
 use crate::{clock::now_ms, context::Context, remote::facts::from_response};
 

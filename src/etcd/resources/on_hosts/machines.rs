@@ -2,12 +2,17 @@
 
 use model::Diagnostics;
 use planner::{
-    lifecycle::{check::Stage, identity::NodeChange, machines::Machines, on_hosts::OnHosts as _},
+    lifecycle::{
+        check::Stage,
+        identity::NodeChange,
+        machines::Machines,
+        on_hosts::{OnHosts as _, OnHostsExt as _},
+    },
     observation::observed::Observed,
 };
 use runtime::setup::ready;
 
-use super::{Read, ResourceType, observe::probe, settings::Hosted as _};
+use super::{Read, ResourceType, attributes::Hosted as _, observe::probe};
 use crate::{context::Setup, remote::hosts::Hosts};
 
 /// Corrects `prior` for what is there. `known` has the facts of the refresh.

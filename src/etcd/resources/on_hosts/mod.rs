@@ -2,6 +2,7 @@
 //!
 //! Each resource implements [`ResourceType`]. All decisions are made in the planner, through [`OnHosts`].
 
+mod attributes;
 mod create;
 mod delete;
 pub(crate) mod deletion;
@@ -38,7 +39,7 @@ use planner::{
     lifecycle::{
         check::Stage,
         leave::{self, AsOf},
-        on_hosts::{OnHosts, View, titled},
+        on_hosts::{OnHosts, OnHostsExt as _, View, titled},
         problems,
     },
     name::NodeKey,
@@ -52,9 +53,9 @@ use runtime::{
 };
 use tf_plugin::provider::{Change, Current, Identity, Import, Outcome, Plan, Resource};
 
+pub(crate) use attributes::Hosted;
 pub(crate) use delete::remove_from_hosts;
 pub(crate) use joining::check_joining;
-pub(crate) use settings::Hosted;
 pub(crate) use steps::{Steps, run_steps};
 pub(crate) use target::{Read, Target};
 
@@ -93,27 +94,6 @@ pub(crate) trait ResourceType: Sized + Send + Sync + 'static {
         diagnostics: &mut Diagnostics,
     ) -> Read<Self::Desired>;
 
-    /// Plans the defaults of omitted attributes.
-    fn complete(_change: &Change<Self::Config>, _planned: &mut Self::Config, _archives: &Archives) {
-    }
-
-    /// Validation beyond what [`ResourceType::read`] checks.
-    fn check(_values: &Self::Config, _archives: &Archives) -> Diagnostics {
-        Diagnostics::new()
-    }
-
-    /// Like [`ResourceType::check`], for what involves write-only attributes. Plans and states do not have
-    /// them.
-    fn check_configuration(_config: &Self::Config) -> Diagnostics {
-        Diagnostics::new()
-    }
-
-    /// Checks a finished plan, of which some values may be unknown, against the prior state and the
-    /// configuration.
-    fn check_plan(_change: &Change<Self::Config>, _planned: &Self::Config) -> Diagnostics {
-        Diagnostics::new()
-    }
-
     /// Refuses an apply before its first change, if a step lacks a secret.
     fn require_secrets(
         _config: &Self::Config,
@@ -128,16 +108,14 @@ pub(crate) trait ResourceType: Sized + Send + Sync + 'static {
         Diagnostics::new()
     }
 
-    /// Sets the attributes that are derived from the configuration alone.
-    fn set_derived(state: &mut Self::Config, desired: &Self::Desired);
-
-    /// Marks the same attributes as known only after apply.
-    fn mark_derived_unknown(planned: &mut Self::Config);
+    /// Sets the attributes that are derived from the configuration alone. Without one, they are
+    /// known only after apply.
+    fn set_derived(state: &mut Self::Config, desired: Option<&Self::Desired>);
 
     /// Sets the observed attributes other than `drift` and `status`. Those that could not be
     /// observed keep their values.
     fn set_observed(state: &mut Self::Config, desired: &Self::Desired, _: &Observed, _: Observer) {
-        Self::set_derived(state, desired);
+        Self::set_derived(state, Some(desired));
     }
 
     /// The observation request for a node's host.
@@ -204,11 +182,6 @@ pub(crate) trait ResourceType: Sized + Send + Sync + 'static {
     /// Whether nothing depends on a finished creation, so that any state may resume it.
     fn is_unused(_target: &Target<Self::Desired>) -> BoxFuture<'_, bool> {
         Box::pin(async move { false })
-    }
-
-    /// Problems with a removal that the state alone shows.
-    fn check_removal(_state: &Self::Config) -> Diagnostics {
-        Diagnostics::new()
     }
 
     /// Checks a planned removal.
@@ -444,8 +417,8 @@ impl<K: ResourceType> Resource<K::Config> for HostResource<K> {
             let mut diagnostics = Diagnostics::new();
             let archives = Archives::default();
             K::read(config, &archives, &mut diagnostics);
-            diagnostics.extend(K::check(config, &archives));
-            diagnostics.extend(K::check_configuration(config));
+            diagnostics.extend(<K::Config as Hosted>::check(config, &archives));
+            diagnostics.extend(<K::Config as Hosted>::check_configuration(config));
             diagnostics.extend(config.common().timeouts.check());
             diagnostics.extend(planner::lifecycle::read_only::check(config.common()));
             diagnostics

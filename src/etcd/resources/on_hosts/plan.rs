@@ -11,7 +11,7 @@ use planner::{
         assessment::{Assessment, Creation, Update, UpdateMode},
         check::Stage,
         clock,
-        on_hosts::{OnHosts, View},
+        on_hosts::{OnHosts, OnHostsExt as _, View},
     },
     observation::{
         generation::Generation,
@@ -22,10 +22,12 @@ use runtime::setup::ready;
 use tf_plugin::provider::{Change, Plan};
 
 use super::{
-    Read, ResourceType, Target, generation, identity, machines,
+    Read, ResourceType, Target,
+    attributes::Hosted,
+    generation, identity, machines,
     observe::{probe, refuse_wrong_keys},
     reservation, resume,
-    settings::{Hosted as _, with_settings},
+    settings::with_settings,
 };
 use crate::{
     clock::now_ms,
@@ -56,7 +58,7 @@ pub(super) async fn plan<K: ResourceType>(
         }
     }
     let Draft { planned, mut diagnostics, .. } = draft;
-    let found = K::check_plan(&change, &planned);
+    let found = <K::Config as Hosted>::check_plan(&change, &planned);
     diagnostics.extend(if diagnostics.has_errors() { found.errors() } else { found });
     let identity = identity::of(planned.common());
     Plan { planned, private, identity, diagnostics }
@@ -79,7 +81,7 @@ impl<'a, K: ResourceType> Draft<'a, K> {
         let stored = change.prior.common();
         let configured = change.config.common();
         planned.common_mut().nodes = configured.nodes.normalize(&stored.nodes);
-        K::complete(change, &mut planned, &archives);
+        <K::Config as Hosted>::complete(change, &mut planned, &archives);
         let mut diagnostics = Diagnostics::new();
         let mut of_state = Diagnostics::new();
         let read = K::read(&planned, &archives, &mut diagnostics);
@@ -88,7 +90,7 @@ impl<'a, K: ResourceType> Draft<'a, K> {
             K::read(&change.prior, &archives, &mut of_state);
         }
         let mut diagnostics = diagnostics.errors_since(&of_state);
-        diagnostics.extend(K::check(&planned, &archives));
+        diagnostics.extend(<K::Config as Hosted>::check(&planned, &archives));
         Self { setup, change, read, planned, diagnostics }
     }
 
@@ -132,7 +134,7 @@ impl<'a, K: ResourceType> Draft<'a, K> {
         let update = self.observe_machines(known).await;
         let mut mode = update.mode();
         match &mut mode {
-            UpdateMode::Unknown(_) => K::mark_derived_unknown(&mut self.planned),
+            UpdateMode::Unknown(_) => K::set_derived(&mut self.planned, None),
             UpdateMode::Recreation(creation) => self.observe_creation(&mut creation.view).await,
             UpdateMode::InPlace(view) => self.observe_change(view).await,
         }
@@ -172,13 +174,13 @@ impl<'a, K: ResourceType> Draft<'a, K> {
             K::query(&target, Stage::PlanChange, view, &change.config, planned, diagnostics).await;
         }
         if let Some(desired) = &self.read.desired {
-            K::set_derived(&mut self.planned, desired);
+            K::set_derived(&mut self.planned, Some(desired));
         }
     }
 
     /// Unreachable hosts may be created by the same apply.
     async fn observe_creation(&mut self, view: &mut View<K::Desired>) {
-        K::set_derived(&mut self.planned, &view.desired);
+        K::set_derived(&mut self.planned, Some(&view.desired));
         let Some(target @ Target { hosts, desired, .. }) = &self.target(&view.desired) else {
             return;
         };

@@ -6,7 +6,7 @@ use planner::{
     config::timeouts::Operation,
     lifecycle::{
         check::Stage,
-        on_hosts::{OnHosts, View},
+        on_hosts::{OnHosts, OnHostsExt as _, View},
         read_only::unknown,
     },
     observation::{facts::Fact, observed::Observed},
@@ -18,8 +18,9 @@ use runtime::{
 use tf_plugin::provider::{Current, Outcome};
 
 use super::{
-    Event, Observer, ResourceType, Target, deletion::is_protected, generation, identity::present,
-    observe::warn_unobserved, read_only, record, reservation, settings::Hosted as _, titled,
+    Event, Observer, ResourceType, Target, attributes::Hosted as _, deletion::is_protected,
+    generation, identity::present, observe::warn_unobserved, read_only, record, reservation,
+    titled,
 };
 use crate::{clock::now_ms, context::Setup, remote::session};
 
@@ -77,15 +78,17 @@ pub(super) async fn read<K: ResourceType>(
         return Outcome::unchanged(current, diagnostics);
     }
     let is_protected = is_protected(&current.state.common().deletion_protection);
-    let is_kept =
-        K::Desired::HOLDS_DATA && (is_protected || desired.has_surviving_data(&view.observed));
     let is_gone =
         K::Desired::MAY_DISAPPEAR && view.observed.is_gone() && !K::may_have_moved(&target).await;
     if is_gone {
         // An interrupted removal may not have notified related resources, and no destroy follows.
         diagnostics.extend(K::notify(&target, Event::Removed).await);
     }
-    if is_gone && !is_kept {
+    let is_kept = || {
+        K::Desired::HOLDS_DATA
+            && (is_protected || desired.diagnose(&view.observed).has_surviving_data)
+    };
+    if is_gone && !is_kept() {
         if K::Desired::HOLDS_DATA {
             diagnostics
                 .warning(

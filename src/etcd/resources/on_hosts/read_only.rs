@@ -6,7 +6,10 @@ use futures::future::join_all;
 use model::{Diagnostics, Severity};
 use planner::{
     host::rendered_file::RenderedFile,
-    lifecycle::{on_hosts::OnHosts as _, read_only},
+    lifecycle::{
+        on_hosts::{OnHosts as _, OnHostsExt as _},
+        read_only,
+    },
     name::NodeKey,
     observation::{
         facts::{Fact, HostFacts, LoginFiles},
@@ -17,10 +20,7 @@ use prost::Message as _;
 use runtime::{diagnostics::ToDiagnostic as _, setup::ready};
 use tf_plugin::provider::{Change, Outcome};
 
-use super::{
-    ResourceType, Target,
-    settings::{Hosted as _, with_settings},
-};
+use super::{ResourceType, Target, attributes::Hosted as _, settings::with_settings};
 use crate::{
     context::Setup,
     remote::{

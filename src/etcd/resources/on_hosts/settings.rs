@@ -1,31 +1,9 @@
 //! Attributes that an update stores without touching a host.
 
-use model::{Diagnostics, Model};
-use planner::config::common::Common;
+use model::Diagnostics;
 use tf_plugin::provider::{Change, Outcome};
 
-use super::identity::present;
-
-/// The model of a resource on hosts, which flattens [`Common`].
-pub(crate) trait Hosted: Model + AsRef<Common> + AsMut<Common> {
-    fn common(&self) -> &Common {
-        self.as_ref()
-    }
-
-    fn common_mut(&mut self) -> &mut Common {
-        self.as_mut()
-    }
-
-    /// A copy without the arguments that a state that is behind may revert, if there are such.
-    fn without_revertible(&self) -> Option<Self> {
-        None
-    }
-
-    /// See [`Common::copy_settings`].
-    fn copy_settings(&mut self, from: &Self) {
-        self.common_mut().copy_settings(from.common());
-    }
-}
+use super::{attributes::Hosted, identity::present};
 
 /// The prior state with the planned settings.
 pub(super) fn with_settings<M: Hosted>(prior: &M, planned: &M) -> M {
@@ -71,7 +49,8 @@ pub(super) fn updated<M: Hosted>(
 
 #[cfg(test)]
 mod tests {
-    use model::{Attr, Value};
+    use model::{Attr, Model, Value};
+    use planner::config::common::Common;
 
     use super::*;
 

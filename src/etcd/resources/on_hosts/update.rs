@@ -1,16 +1,15 @@
 //! Updates an existing resource.
 
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
 use futures::future::join;
-use model::{Diagnostics, Severity};
+use model::{Diagnostic, Diagnostics, Severity};
 use planner::{
     config::timeouts::Operation,
     lifecycle::{
+        apply::{Apply, AttributeChanges, Scope},
         check::Stage,
-        identity::refuse_unidentified,
-        on_hosts::{OnHosts, PartialUpdate, View},
-        timer_helper::is_only_step,
+        on_hosts::{OnHosts, OnHostsExt as _, PartialUpdate, View},
     },
     name::NodeKey,
     observation::observed::{Observed, Planned},
@@ -23,18 +22,19 @@ use runtime::{
 use tf_plugin::provider::{Change, Outcome};
 
 use super::{
-    Event, Job, ResourceType, RunResult, Target,
+    Event, Job, Read, ResourceType, RunResult, Target,
+    attributes::Hosted as _,
     create::recreate,
     generation,
     identity::present,
     leaving::{check_leaving, leave, leaving, try_dead_hosts},
     machines,
     observe::unobserved,
-    settings::{Hosted as _, is_unchanged, updated, with_settings, without_hosts},
+    settings::{is_unchanged, updated, with_settings, without_hosts},
     stored, timer_helper,
 };
 use crate::{
-    context::{Setup, known_archives},
+    context::{Context, Setup, known_archives},
     remote::session,
 };
 
@@ -112,7 +112,7 @@ async fn partial_plans<K: ResourceType>(
         for key in update.deferred {
             planned.common_mut().nodes.copy_node(key.as_str(), &change.prior.common().nodes);
         }
-        K::set_derived(&mut planned, &update.desired);
+        K::set_derived(&mut planned, Some(&update.desired));
         // Only the last update completes the apply.
         planned.common_mut().generation = change.prior.common().generation.clone();
         planned
@@ -129,123 +129,177 @@ async fn try_update<K: ResourceType>(
     if let Some(state) = without_hosts(&change.prior, &change.planned) {
         return Ok(present(state, change.private.clone(), Diagnostics::new()));
     }
-    let context = ready(setup)?;
-    let mut target = Target::read::<K>(&context, &change.planned)?;
-    let prior = &K::read(&change.prior, &context.archives, &mut Diagnostics::new());
-    let before = prior.desired.clone();
-    if let Some(before) = &before {
-        target.desired = target.desired.with_previous(before);
+    let update = Update::<K>::read(ready(setup)?, change)?;
+    let apply = update.observe().await?;
+    apply.check(unidentified)?;
+    match apply.scope() {
+        Scope::HelperOnly => update.update_helper(apply).await,
+        Scope::AllSteps => update.run_all_steps(apply).await,
     }
-    let Target { hosts, desired, .. } = &target;
-    let what = format!("Change of {} {}", K::Desired::WHAT, desired.name());
-    let limit = change.planned.common().timeouts.limit(Operation::Read);
-    let (facts, failures) = K::observe(&target, Stage::Change, limit).await;
-    if facts.values().all(|fact| fact.known().is_none()) {
-        return Err(unobserved(hosts, &facts, &failures));
-    }
-    let known = Observed::stored(&change.private);
-    let mut view = View {
-        before: before.clone(),
-        known,
-        joining: before.as_ref().map(|before| desired.joining(before)).unwrap_or_default(),
-        ..View::of(desired.clone(), Observed::of(facts))
-    };
-    view.note_joining(&view.observed.clone());
-    let age = generation::age(change.prior.common(), &view.observed);
-    let behind =
-        generation::check::<K>(&change.prior, Some(&generation::planned::<K>(change)), &age);
-    if behind.has_errors() {
-        return Err(behind);
-    }
-    let mut found = K::Desired::check(Stage::Change, &view);
-    refuse_unidentified(&view, unidentified, &mut found);
-    if found.has_errors() {
-        return Err(found);
-    }
-    let is_only_helper = age.missed().is_none()
-        && is_unchanged(&change.prior, &change.planned)
-        && is_only_step(&view);
-    if !is_only_helper {
-        K::require_secrets(&change.config, &view)?;
-    }
-    let repaired = timer_helper::repair(&target, &mut view.observed).await;
-    let repaired = repaired.map_err(|error| error.diagnostic("etcd-node could not be updated"));
-    if is_only_helper {
-        repaired?;
-        generation::record::<K>(&target, desired.id(), change, &view.observed, age.next()).await;
-        let ran =
-            RunResult { generation: Some(age.next()), ..RunResult::of(Ok(()), view.observed) };
-        return Ok(stored::<K>(change, desired, ran, Diagnostics::new()));
-    }
-    // A failed clean-up does not hold up the other hosts.
-    let leaves_first = view.leaves_first();
-    let mut diagnostics =
-        if leaves_first { leave::<K>(&context, change, desired).await } else { Diagnostics::new() };
-    // Neither does a failed repair of the helper, which stays drift.
-    if let Err(failure) = repaired {
-        diagnostics.push(failure).severity = Severity::Warning;
-    }
-    let lost = before.as_ref().map(|before| desired.lost(before, &view.observed));
-    let lost = lost.unwrap_or_default();
-    let mut lockable = view.observed.hosts.clone();
-    lockable.retain(|key, fact| fact.known().is_some() || !lost.contains(key));
-    let locked = session::lock(hosts, &desired.owner(), &lockable)
-        .await
-        .map_err(|error| error.diagnostic(format!("{what} could not start")))?;
+}
 
-    let leaving = leaving::<K>(&context, change, desired);
-    let known = view.known.clone();
-    let limits = context.limits(change.planned.common().timeouts.limit(Operation::Update));
-    let is_repair = view.is_repair();
-    let of_steps = Mutex::default();
-    let run = async {
-        let job = Job {
-            warnings: &of_steps,
-            target: &target,
-            desired,
-            locked: &locked,
-            leaving: match &leaving {
-                Ok(Some(previous)) if !leaves_first => Some(&previous.hosts),
-                _ => None,
-            },
-            view,
-            config: &change.config,
-            announced: Some(Planned::load(&change.private).consent),
-            is_partial: !change.planned.common().generation.is_unknown(),
+/// An update in progress.
+struct Update<'a, K: ResourceType> {
+    context: Arc<Context>,
+    change: &'a Change<K::Config>,
+    prior: Read<K::Desired>,
+    target: Target<K::Desired>,
+}
+
+impl<'a, K: ResourceType> Update<'a, K> {
+    fn read(context: Arc<Context>, change: &'a Change<K::Config>) -> Result<Self, Diagnostics> {
+        let mut target = Target::read::<K>(&context, &change.planned)?;
+        let prior = K::read(&change.prior, &context.archives, &mut Diagnostics::new());
+        if let Some(before) = &prior.desired {
+            target.desired = target.desired.with_previous(before);
+        }
+        Ok(Self { context, change, prior, target })
+    }
+
+    /// Fails if no host responds, or if the state is behind the hosts.
+    async fn observe(&self) -> Result<Apply<K::Desired>, Diagnostics> {
+        let Change { prior, planned, private, .. } = self.change;
+        let limit = planned.common().timeouts.limit(Operation::Read);
+        let (facts, failures) = K::observe(&self.target, Stage::Change, limit).await;
+        if facts.values().all(|fact| fact.known().is_none()) {
+            return Err(unobserved(&self.target.hosts, &facts, &failures));
+        }
+        let view = View {
+            before: self.prior.desired.clone(),
+            known: Observed::stored(private),
+            ..View::of(self.target.desired.clone(), Observed::of(facts))
         };
-        let ran = K::run(job, limits).await;
-        locked.release().await;
-        ran
-    };
-    let (mut ran, ()) = join(run, try_dead_hosts(&leaving, &known)).await;
-    diagnostics.extend(of_steps.into_inner().unwrap_or_default());
-    let next = "Completed steps are kept, and the next apply continues from there.";
-    if let Err(error) = std::mem::replace(&mut ran.result, Ok(())) {
-        let mut failure = diagnostics::run(&what, &error, next);
-        // A permanently lost host must not keep a run from storing the settings that allow a
-        // destroy, here and in dependent resources.
-        let stores_settings = with_settings(&change.prior, &change.planned) != change.prior;
-        if !matches!(error, Error::Blocked(_)) || !is_repair || !stores_settings {
-            diagnostics.push(failure);
+        let age = generation::age(prior.common(), &view.observed);
+        let digests = generation::planned::<K>(self.change);
+        let behind = generation::check::<K>(prior, Some(&digests), &age);
+        if behind.has_errors() {
+            return Err(behind);
+        }
+        let changes = AttributeChanges {
+            arguments: !is_unchanged(prior, planned),
+            settings: with_settings(prior, planned) != *prior,
+        };
+        Ok(Apply::new(view, age, changes))
+    }
+
+    async fn update_helper(
+        &self,
+        mut apply: Apply<K::Desired>,
+    ) -> Result<Outcome<K::Config>, Diagnostics> {
+        self.repair_helper(&mut apply.view.observed).await?;
+        let mut ran = RunResult::of(Ok(()), apply.view.observed);
+        self.record_generation(&mut ran, apply.age.next()).await;
+        Ok(stored::<K>(self.change, &self.target.desired, ran, Diagnostics::new()))
+    }
+
+    async fn run_all_steps(
+        &self,
+        mut apply: Apply<K::Desired>,
+    ) -> Result<Outcome<K::Config>, Diagnostics> {
+        let Self { context, change, prior, target } = self;
+        K::require_secrets(&change.config, &apply.view)?;
+        let repaired = self.repair_helper(&mut apply.view.observed).await;
+        let mut diagnostics = Diagnostics::new();
+        // A failed clean-up does not hold up the other hosts.
+        let leaves_first = apply.view.leaves_first();
+        if leaves_first {
+            diagnostics.extend(leave::<K>(context, change, &target.desired).await);
+        }
+        // Neither does a failed repair of the helper, which stays drift.
+        if let Err(failure) = repaired {
+            diagnostics.push(failure).severity = Severity::Warning;
+        }
+        let mut ran = self.run_locked(&apply, &mut diagnostics).await?;
+        let mut diagnostics = self.check_result(&apply, &mut ran, diagnostics)?;
+        diagnostics.extend(K::notify(target, Event::Changed { prior }).await);
+        if !leaves_first {
+            diagnostics.extend(leave::<K>(context, change, &target.desired).await);
+        }
+        if diagnostics.has_errors() {
             return Err(diagnostics);
         }
-        failure.severity = Severity::Warning;
-        diagnostics.push(failure);
+        if !self.is_partial() {
+            self.record_generation(&mut ran, apply.age.next()).await;
+        }
+        Ok(stored::<K>(change, &target.desired, ran, diagnostics))
     }
-    let not_applied = before.map(|before| before.not_applied(desired, &ran.observed));
-    if let Some(reasons) = not_applied.filter(|reasons| !reasons.is_empty()) {
-        return Err(diagnostics::blocked(&what, &reasons, next).into());
+
+    async fn repair_helper(&self, observed: &mut Observed) -> Result<(), Diagnostic> {
+        let repaired = timer_helper::repair(&self.target, observed).await;
+        repaired.map_err(|error| error.diagnostic("etcd-node could not be updated"))
     }
-    diagnostics.extend(K::notify(&target, Event::Changed { prior }).await);
-    if !leaves_first {
-        diagnostics.extend(leave::<K>(&context, change, desired).await);
+
+    /// Runs the resource's own steps while holding its locks, and collects their warnings.
+    async fn run_locked(
+        &self,
+        apply: &Apply<K::Desired>,
+        diagnostics: &mut Diagnostics,
+    ) -> Result<RunResult, Diagnostic> {
+        let Self { context, change, target, .. } = self;
+        let locked = session::lock(&target.hosts, &target.desired.owner(), &apply.hosts_to_lock())
+            .await
+            .map_err(|error| error.diagnostic(format!("{} could not start", self.title())))?;
+        let leaving = leaving::<K>(context, change, &target.desired);
+        let limits = context.limits(change.planned.common().timeouts.limit(Operation::Update));
+        let warnings = Mutex::default();
+        let run = async {
+            let job = Job {
+                warnings: &warnings,
+                target,
+                desired: &target.desired,
+                locked: &locked,
+                leaving: match &leaving {
+                    Ok(Some(previous)) if !apply.view.leaves_first() => Some(&previous.hosts),
+                    _ => None,
+                },
+                view: apply.view.clone(),
+                config: &change.config,
+                announced: Some(Planned::load(&change.private).consent),
+                is_partial: self.is_partial(),
+            };
+            let ran = K::run(job, limits).await;
+            locked.release().await;
+            ran
+        };
+        let (ran, ()) = join(run, try_dead_hosts(&leaving, &apply.view.known)).await;
+        diagnostics.extend(warnings.into_inner().unwrap_or_default());
+        Ok(ran)
     }
-    if diagnostics.has_errors() {
-        return Err(diagnostics);
+
+    /// Fails if the steps have failed, or have left out a part of the change.
+    fn check_result(
+        &self,
+        apply: &Apply<K::Desired>,
+        ran: &mut RunResult,
+        mut diagnostics: Diagnostics,
+    ) -> Result<Diagnostics, Diagnostics> {
+        let next = "Completed steps are kept, and the next apply continues from there.";
+        if let Err(error) = std::mem::replace(&mut ran.result, Ok(())) {
+            let failure = diagnostics.push(diagnostics::run(&self.title(), &error, next));
+            if !(matches!(error, Error::Blocked(_)) && apply.succeeds_if_blocked()) {
+                return Err(diagnostics);
+            }
+            failure.severity = Severity::Warning;
+        }
+        let reasons = apply.not_applied(&ran.observed);
+        if !reasons.is_empty() {
+            return Err(diagnostics::blocked(&self.title(), &reasons, next).into());
+        }
+        Ok(diagnostics)
     }
-    if change.planned.common().generation.is_unknown() {
-        generation::record::<K>(&target, desired.id(), change, &ran.observed, age.next()).await;
-        ran.generation = Some(age.next());
+
+    async fn record_generation(&self, ran: &mut RunResult, number: u32) {
+        let id = self.target.desired.id();
+        generation::record::<K>(&self.target, id, self.change, &ran.observed, number).await;
+        ran.generation = Some(number);
     }
-    Ok(stored::<K>(change, desired, ran, diagnostics))
+
+    /// Whether another update follows in the same apply. Only the last one plans a new generation.
+    fn is_partial(&self) -> bool {
+        !self.change.planned.common().generation.is_unknown()
+    }
+
+    fn title(&self) -> String {
+        format!("Change of {} {}", K::Desired::WHAT, self.target.desired.name())
+    }
 }

@@ -9,7 +9,11 @@ use host::{
     },
     rpc,
 };
-use planner::{host::layout::Query, lifecycle::on_hosts::OnHosts, name::NodeKey};
+use planner::{
+    host::layout::Query,
+    lifecycle::on_hosts::{OnHosts, OnHostsExt as _},
+    name::NodeKey,
+};
 use runtime::{diagnostics::HostError, executor::Ensure};
 
 use crate::{clock::now_ms, remote::hosts::Hosts};

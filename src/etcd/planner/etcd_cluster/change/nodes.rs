@@ -9,7 +9,7 @@ use crate::{
         former::{Former, FormerPlace},
     },
     lifecycle::machine_change::MachineChange,
-    lifecycle::on_hosts::OnHosts as _,
+    lifecycle::on_hosts::OnHostsExt as _,
     name::NodeKey,
 };
 

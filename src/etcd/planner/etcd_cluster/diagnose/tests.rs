@@ -9,7 +9,7 @@ use crate::{
         desired, etcd_mut, host_mut, lose, observed, planned, silence, stop, unit_mut, warned,
         without_quorum,
     },
-    lifecycle::{on_hosts::OnHosts as _, problems},
+    lifecycle::{on_hosts::OnHostsExt as _, problems},
     observation::{
         facts::{CheckResult, MemberFact, Override, UnitFact},
         observed::Observed,

@@ -7,7 +7,7 @@ use super::super::{
 use super::*;
 use crate::{
     etcd_step_ca::fixture::{describe_plan, key, read},
-    lifecycle::on_hosts::OnHosts as _,
+    lifecycle::on_hosts::OnHostsExt as _,
     observation::facts::{CheckResult, Fact},
 };
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
 use host::{proto::RunBackupScheduleRequest, rpc};
-use planner::{etcd_status::BackupRun, lifecycle::on_hosts::OnHosts as _};
+use planner::{etcd_status::BackupRun, lifecycle::on_hosts::OnHostsExt as _};
 use runtime::progress::Progress;
 
 use super::schedules::{CONCURRENCY, Schedule, call_any, select};

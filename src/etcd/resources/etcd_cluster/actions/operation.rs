@@ -9,7 +9,7 @@ use planner::{
     etcd_cluster::{Config, Desired, Observed, Operation, View},
     lifecycle::{
         check::Stage,
-        on_hosts::{Forecast, OnHosts as _},
+        on_hosts::{Forecast, OnHosts as _, OnHostsExt as _},
     },
 };
 use runtime::{

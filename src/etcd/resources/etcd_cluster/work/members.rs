@@ -15,7 +15,7 @@ use host::{
 use planner::{
     etcd_cluster as cluster,
     etcd_cluster::{ClusterState, Note, Observed, names},
-    lifecycle::on_hosts::OnHosts as _,
+    lifecycle::on_hosts::OnHostsExt as _,
     name::NodeKey,
     observation::facts::Fact,
 };

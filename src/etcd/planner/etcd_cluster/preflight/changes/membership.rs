@@ -14,7 +14,7 @@ use crate::{
         spec::config::Config,
     },
     lifecycle::machine_change::MachineChange,
-    lifecycle::on_hosts::OnHosts as _,
+    lifecycle::on_hosts::OnHostsExt as _,
     name::NodeKey,
 };
 

@@ -26,7 +26,7 @@ use crate::{
             },
         },
     },
-    lifecycle::on_hosts::OnHosts as _,
+    lifecycle::on_hosts::OnHostsExt as _,
     name::NodeKey,
 };
 

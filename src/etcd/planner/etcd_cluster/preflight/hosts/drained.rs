@@ -4,7 +4,7 @@ use model::{Diagnostics, Severity};
 
 use crate::{
     etcd_cluster::{names, preflight::View, state::cluster::ClusterState},
-    lifecycle::{on_hosts::OnHosts as _, timer_helper::is_only_step},
+    lifecycle::{on_hosts::OnHostsExt as _, timer_helper::is_only_step},
     problem::{Action, Problem, ProblemKind},
 };
 

@@ -176,7 +176,10 @@ mod tests {
             preflight::check,
             state::lineage::recovering,
         },
-        lifecycle::{check::Stage, on_hosts::OnHosts as _},
+        lifecycle::{
+            check::Stage,
+            on_hosts::{OnHosts as _, OnHostsExt as _},
+        },
         observation::observed::Observed,
     };
 

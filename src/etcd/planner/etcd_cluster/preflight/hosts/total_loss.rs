@@ -12,7 +12,7 @@ use crate::{
         spec::config::Config,
         state::{cluster::ClusterState, inputs::manifest::Manifest},
     },
-    lifecycle::on_hosts::{OnHosts as _, refuse_survivors, survivors},
+    lifecycle::on_hosts::{OnHosts as _, OnHostsExt as _, refuse_survivors, survivors},
     observation::observed::Observed,
 };
 

@@ -35,7 +35,7 @@ use crate::{
     lifecycle::{
         admission::{check_host, reachable},
         leave,
-        on_hosts::OnHosts as _,
+        on_hosts::OnHostsExt as _,
     },
     name::NodeKey,
     observation::facts::{FileFact, FileKind, HostFacts},

@@ -88,7 +88,7 @@ mod tests {
             preflight::new_cluster::admission::admit,
         },
         etcd_status::{Cluster, Health},
-        lifecycle::on_hosts::OnHosts as _,
+        lifecycle::on_hosts::OnHostsExt as _,
     };
 
     fn conflict(held_address: Option<&str>) -> Vec<PortConflict> {

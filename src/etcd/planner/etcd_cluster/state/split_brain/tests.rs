@@ -11,7 +11,7 @@ use crate::{
         step::Step,
     },
     etcd_status::{Cluster, Health, diagnose},
-    lifecycle::on_hosts::OnHosts as _,
+    lifecycle::on_hosts::{OnHosts as _, OnHostsExt as _},
     observation::{facts::MemberFact, observed::Observed},
 };
 

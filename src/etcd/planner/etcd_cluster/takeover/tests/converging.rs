@@ -3,6 +3,7 @@
 use expect_test::expect;
 
 use super::*;
+use crate::lifecycle::on_hosts::OnHostsExt as _;
 
 /// A cluster after the apply that adopts it.
 fn adopted() -> (Desired, Observed) {

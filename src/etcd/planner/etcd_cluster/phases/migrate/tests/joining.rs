@@ -3,6 +3,7 @@
 use formats::etcd::alarm::Alarm;
 
 use super::*;
+use crate::lifecycle::on_hosts::OnHostsExt as _;
 use crate::{
     etcd_cluster::has_lost_quorum,
     observation::facts::{Authentication, CheckResult},

@@ -1,6 +1,7 @@
 use expect_test::{Expect, expect};
 
 use super::*;
+use crate::lifecycle::on_hosts::OnHosts as _;
 use crate::{
     etcd_cluster::{
         fixture::{
