@@ -288,7 +288,7 @@ impl Calendar {
     pub(super) fn last_year(&self) -> Option<i64> {
         let is_open = |entry: &Entry| entry.end.is_none() && entry.step > 0;
         let ends = !self.year.1.is_empty() && !self.year.1.iter().any(is_open);
-        self.year.values().last().filter(|_| ends)
+        if ends { self.year.values().last() } else { None }
     }
 
     /// The longest time between two runs, to the minute; `None` if it does not repeat.

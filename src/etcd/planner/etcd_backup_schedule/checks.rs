@@ -102,9 +102,8 @@ fn check_hosts(configured: &Desired, observed: &Observed, diagnostics: &mut Diag
 
 /// Rejects changes that would leave files behind on the hosts, or mix the backups of two clusters.
 fn refuse(view: &View, diagnostics: &mut Diagnostics) {
-    let (Some(before), configured) = (&view.before, &view.desired) else {
-        return;
-    };
+    let Some(before) = &view.before else { return };
+    let configured = &view.desired;
     let mut names = vec![(Common::NAME, before.name.to_string(), configured.name.to_string())];
     let old = &before.cluster;
     let new = &configured.cluster;

@@ -245,7 +245,10 @@ fn read_rehearsal(
     cluster: &Cluster,
     diagnostics: &mut Diagnostics,
 ) -> Option<(NodeKey, String)> {
-    let rehearsal = config.rehearsal.known().filter(|_| cluster.talos.is_none())?;
+    if cluster.talos.is_some() {
+        return None;
+    }
+    let rehearsal = config.rehearsal.known()?;
     let configured = rehearsal.node.known()?;
     let key = NodeKey::parse(configured).ok();
     let key = key.filter(|key| config.common.nodes.contains_key(key.as_str()));

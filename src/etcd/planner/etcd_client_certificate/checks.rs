@@ -59,9 +59,8 @@ fn lost_ledger(view: &View, diagnostics: &mut Diagnostics) {
 
 /// Rejects changes that would leave files behind on the hosts.
 fn refuse(view: &View, diagnostics: &mut Diagnostics) {
-    let (Some(before), desired) = (&view.before, &view.desired) else {
-        return;
-    };
+    let Some(before) = &view.before else { return };
+    let desired = &view.desired;
     if desired.is_revocable && !before.is_revocable {
         diagnostics
             .error(

@@ -34,7 +34,8 @@ pub(super) fn admit(
         if let Some(owner) = &host.owner {
             if Some(owner.id.as_str()) != id {
                 let refusal = refuse_existing(desired, &node.host, diagnostics);
-                if let Some(root) = root.filter(|_| desired.restore.is_some())
+                if let Some(root) = root
+                    && desired.restore.is_some()
                     && desired.expected_root().is_none_or(|own| own == root)
                 {
                     refusal.add_line(&format!(

@@ -53,7 +53,8 @@ fn has_better_root_key(other: &CaFact, own: &CaFact) -> bool {
 
 /// The backup that the keys come from. It is used only while no observed node has them.
 pub fn backup_to_restore<'a>(desired: &'a Desired, observed: &Observed) -> Option<&'a str> {
-    desired.restore.as_deref().filter(|_| source(desired, observed).is_none())
+    let backup = desired.restore.as_deref()?;
+    source(desired, observed).is_none().then_some(backup)
 }
 
 /// The CA on a host, if it can sign and has the root that clients trust.

@@ -252,7 +252,7 @@ impl Desired {
 
     /// Empty without a takeover, so that the hashes of other CAs do not change.
     fn takeover_mark(&self) -> &'static str {
-        self.previous_unit.as_ref().map_or("", |_| " takeover")
+        if self.previous_unit.is_some() { " takeover" } else { "" }
     }
 }
 

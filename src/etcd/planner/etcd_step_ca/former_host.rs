@@ -63,7 +63,11 @@ pub fn refuse_former_host(view: &View, diagnostics: &mut Diagnostics) {
     staying.nodes.retain(|key, _| !joining.contains(key));
     let standby = copies::source(&staying, observed).and_then(|key| observed.host(key));
     let last_source = copies::source(before, known).and_then(|key| {
-        observed.host(key).filter(|_| !joining.contains(key)).or_else(|| known.host(key))
+        if joining.contains(key) {
+            known.host(key)
+        } else {
+            observed.host(key).or_else(|| known.host(key))
+        }
     });
     let loses_changes = standby.into_iter().chain(last_source).any(|current| {
         generation(current) >= generation(host) && (has_served || lacks_changes(host, current))

@@ -69,9 +69,8 @@ pub(super) fn check_creation(view: &View<Desired>, diagnostics: &mut Diagnostics
 
 /// Rejects a change of the CA's key, and a chain that does not fit the CA.
 pub(super) fn check_change(view: &View<Desired>, diagnostics: &mut Diagnostics) {
-    let (Some(before), origin) = (&view.before, &view.desired.origin) else {
-        return;
-    };
+    let Some(before) = &view.before else { return };
+    let origin = &view.desired.origin;
     let hosts = || view.observed.hosts.values().filter_map(Fact::known);
     let cas = || hosts().filter_map(|host| host.ca.as_ref());
     let is_own_anchor =
@@ -104,7 +103,7 @@ pub(super) fn check_change(view: &View<Desired>, diagnostics: &mut Diagnostics) 
     }
     // An installed chain that has expired must not block other changes.
     let is_installed = cas().any(|ca| ca.intermediate_fingerprint == signed.fingerprint);
-    if let Some(now_ms) = view.answers.now_ms.filter(|_| !is_installed) {
+    if !is_installed && let Some(now_ms) = view.answers.now_ms {
         for certificate in origin.chain.iter().chain(&origin.parent_root) {
             check_period(Config::SIGNED_CHAIN, certificate, now_ms, diagnostics);
         }

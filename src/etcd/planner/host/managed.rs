@@ -61,7 +61,10 @@ impl<'a> Managed<'a> {
                 fact.user == self.user || (fact.user == "root" && fact.mode & 0o044 != 0);
             is_owned && fact.mode & 0o077 & !self.mode == 0 && needed & !(fact.mode | by_group) == 0
         });
-        exposed(self.path, fact, self.mode, self.user, self.group).filter(|_| !is_stricter)
+        if is_stricter {
+            return None;
+        }
+        exposed(self.path, fact, self.mode, self.user, self.group)
     }
 }
 

@@ -77,7 +77,9 @@ pub(crate) fn check_units(
 ) {
     let mut paths = unmanaged(host).map(|(path, _)| path);
     let found = paths.find(|path| path.starts_with(UNITS) && is_needed(path.as_str()));
-    if let Some(path) = found.filter(|_| !diagnostics.has_errors()) {
+    if let Some(path) = found
+        && !diagnostics.has_errors()
+    {
         refuse(name, path, place, diagnostics);
     }
 }

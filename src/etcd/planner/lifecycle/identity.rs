@@ -149,8 +149,11 @@ impl NodeChange<'_> {
 
 /// Adds to the refusal of a run that may replace machines which `unknown` values have caused it.
 pub fn name_unknown(mut diagnostics: Diagnostics, unknown: &[String]) -> Diagnostics {
+    if unknown.is_empty() {
+        return diagnostics;
+    }
     let verb = if unknown.len() == 1 { "is" } else { "are" };
-    for diagnostic in diagnostics.0.iter_mut().filter(|_| !unknown.is_empty()) {
+    for diagnostic in &mut diagnostics.0 {
         diagnostic.cause =
             format!("{} {verb} known only after apply. {}", unknown.join(", "), diagnostic.cause);
         diagnostic.hint = format!(

@@ -37,7 +37,8 @@ impl Repair {
     }
 
     fn on<D: OnHosts>(desired: &D, key: &NodeKey, host: &HostFacts) -> Option<Self> {
-        let file = host.installation.as_ref().and_then(|_| desired.upgraded_file(key, host));
+        let file =
+            if host.installation.is_some() { desired.upgraded_file(key, host) } else { None };
         let mut reasons = Vec::new();
         if let Ok(version) = Version::parse(&host.other_timer_helper)
             && version < OLDEST_SAFE_VERSION

@@ -283,9 +283,10 @@ pub(super) fn read(config: &Config, diagnostics: &mut Diagnostics) -> Read<Desir
             found.remove_at_attributes(&[Common::NODES]);
         }
         diagnostics.extend(found);
-        desired
-            .filter(|_| !is_invalid)
-            .map(|desired| Desired { record: record_of(config), ..desired })
+        if is_invalid {
+            return None;
+        }
+        desired.map(|desired| Desired { record: record_of(config), ..desired })
     });
     Read { unknown: config.unknown_inputs(), nodes: nodes.clone(), issuer: None, desired }
 }

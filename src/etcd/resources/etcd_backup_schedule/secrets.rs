@@ -50,11 +50,21 @@ pub(super) async fn item(
         given.rehearsal_url = None;
     }
     let may_have = |name| may_have(job.desired, key, &name);
-    given.deleting.take_if(|_| !may_have(SecretName::DeletingKey));
-    given.reading.take_if(|_| !may_have(SecretName::ReadingKey));
-    given.kms_reading.take_if(|_| !may_have(SecretName::KmsReadingKey));
-    given.identity.take_if(|_| !may_have(SecretName::Identity));
-    given.passphrase.take_if(|_| !may_have(SecretName::Passphrase));
+    if !may_have(SecretName::DeletingKey) {
+        given.deleting = None;
+    }
+    if !may_have(SecretName::ReadingKey) {
+        given.reading = None;
+    }
+    if !may_have(SecretName::KmsReadingKey) {
+        given.kms_reading = None;
+    }
+    if !may_have(SecretName::Identity) {
+        given.identity = None;
+    }
+    if !may_have(SecretName::Passphrase) {
+        given.passphrase = None;
+    }
     let secrets = BackupSecrets {
         path,
         given: serde_json::to_vec(&given).expect("secrets serialize to JSON"),

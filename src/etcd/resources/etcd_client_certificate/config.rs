@@ -81,7 +81,10 @@ pub(super) fn read(config: &Config, diagnostics: &mut Diagnostics) -> Read<Desir
             found.remove_at_attributes(&[Common::NODES]);
         }
         diagnostics.extend(found);
-        desired.filter(|_| !is_invalid).map(|desired| Desired {
+        if is_invalid {
+            return None;
+        }
+        desired.map(|desired| Desired {
             id: config.common.id.or_default(),
             record: record(config),
             ..desired

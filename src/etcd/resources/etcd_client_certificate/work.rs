@@ -76,7 +76,7 @@ pub(super) async fn issue(
             id: desired.cluster.id.clone(),
             ..Consumer::default()
         },
-        serial: planner::revocation::serial(&desired.id).filter(|_| desired.is_revocable),
+        serial: if desired.is_revocable { planner::revocation::serial(&desired.id) } else { None },
         external_ca: Provisioner::of(
             &desired.issuer,
             &config.cluster.member(|cluster| &cluster.issuer),

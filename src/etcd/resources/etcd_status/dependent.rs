@@ -27,12 +27,12 @@ pub(super) async fn schedule(
     desired: &etcd_backup_schedule::Desired,
     depth: Depth<'_>,
 ) -> Dependent {
-    let lists =
+    let lists_bucket =
         depth.diagnoses(&desired.cluster.name) && desired.is_enabled && desired.s3.is_some();
     let schedule = desired.name.to_string();
     let request = &ListBackupsRequest { schedule, in_bucket: true, limit: LISTED_BACKUPS };
     let has_schedule = |key: &&_| observed.host(key).is_some_and(|host| host.owner.is_some());
-    let keys = desired.nodes.keys().filter(|key| lists && has_schedule(key));
+    let keys = desired.nodes.keys().filter(|key| lists_bucket && has_schedule(key));
     let list = |node: Node| async move {
         node.call("ListBackups", rpc!(list_backups, request.clone())).await
     };

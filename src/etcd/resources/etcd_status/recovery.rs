@@ -27,8 +27,8 @@ pub(super) async fn with_copies(
     });
     let mut completed = observed.clone();
     for (key, response) in join_all(reads).await {
-        if let (Some(Ok(response)), Some(Fact::Known(host))) =
-            (response, completed.hosts.get_mut(key))
+        if let Some(Ok(response)) = response
+            && let Some(Fact::Known(host)) = completed.hosts.get_mut(key)
         {
             host.copies = Some(copies::fact(response));
         }

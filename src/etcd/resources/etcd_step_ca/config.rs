@@ -32,12 +32,15 @@ pub(super) fn read(
         found.remove_at_attributes(&[Common::NODES, Config::ACTIVE_NODE]);
     }
     diagnostics.extend(found);
+    if diagnostics.has_errors() {
+        desired = None;
+    }
     let root = ca_certificate::parse(&config.root_certificate.or_default(), "");
     Read {
         unknown: config.unknown_inputs(),
         nodes: nodes.clone(),
         issuer: None,
-        desired: desired.filter(|_| !diagnostics.has_errors()).map(|desired| Desired {
+        desired: desired.map(|desired| Desired {
             root: root.and_then(|mut found| found.pop()),
             record: record(config),
             ..desired

@@ -85,7 +85,9 @@ impl ResourceType for EtcdStepCa {
     }
 
     fn reserve(context: &Context, planned: &Config) -> Diagnostics {
-        if let Some(name) = planned.common.name.known().filter(|_| planned.generates_root()) {
+        if let Some(name) = planned.common.name.known()
+            && planned.generates_root()
+        {
             context.note_generated_root(name);
         }
         Diagnostics::new()

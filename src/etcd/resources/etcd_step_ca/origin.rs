@@ -82,8 +82,10 @@ pub(super) fn check_import(view: &View, config: &Config) -> Diagnostics {
 
 /// What the helper is to import. `None` once the CA exists, so that the key is sent only once.
 pub(super) fn import(desired: &Desired, config: &Config) -> Option<CaImport> {
-    let import = desired.origin.import.as_ref();
-    Some(match import.filter(|_| desired.root_fingerprint.is_none())? {
+    if desired.root_fingerprint.is_some() {
+        return None;
+    }
+    Some(match desired.origin.import.as_ref()? {
         Import::Inline(certificate) => CaImport {
             certificate_pem: certificate.pem.clone(),
             key_pem: normalize_pem(&config.import_key.or_default()),

@@ -215,8 +215,10 @@ impl CaWork<'_> {
     async fn initialise(&self, key: &NodeKey, step: &Step) -> Result<Ensure, HostError> {
         let desired = self.desired;
         let is_copy = matches!(step, Step::Configure { .. });
-        let signed = desired.origin.intermediate();
-        let signed = signed.filter(|_| matches!(step, Step::InstallIntermediate { .. }));
+        let signed = match step {
+            Step::InstallIntermediate { .. } => desired.origin.intermediate(),
+            _ => None,
+        };
         let [min, default, max] = desired.lifetimes.clone();
         let request = InitialiseCaRequest {
             owner: self.desired.owner(),
@@ -237,7 +239,7 @@ impl CaWork<'_> {
             renews_intermediate: matches!(step, Step::RenewIntermediate { .. }),
             previous_unit: desired.previous_unit.clone().unwrap_or_default(),
             has_parent: desired.origin.parent_root.is_some(),
-            import: origin::import(desired, self.job.config).filter(|_| !is_copy),
+            import: if is_copy { None } else { origin::import(desired, self.job.config) },
             signed_intermediate_pem: signed.map(|signed| signed.pem.clone()).unwrap_or_default(),
         };
         let response = self.hosts.call(key, "InitialiseCa", rpc!(initialise_ca, request)).await?;

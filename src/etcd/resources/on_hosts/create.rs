@@ -125,7 +125,9 @@ async fn admitted<K: ResourceType>(
     resume::check_state::<K>(target, &mut facts).await;
     let mut view = View::of(desired.clone(), Observed::of(facts));
     view.answers = answers;
-    if let (false, Ok(Some(known))) = (change.is_creation(), Observed::load(&change.private)) {
+    if !change.is_creation()
+        && let Ok(Some(known)) = Observed::load(&change.private)
+    {
         view.observed = view.observed.with_revoked(&known.revoked());
     }
     let mut found = Diagnostics::new();

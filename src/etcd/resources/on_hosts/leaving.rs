@@ -98,9 +98,12 @@ pub(super) fn leaving<K: ResourceType>(
     let mut before = K::read(&change.prior, &context.archives, &mut Diagnostics::new());
     let leaving = before.desired.as_ref().map(|before| before.leaving(desired));
     let leaving = leaving.unwrap_or_default();
+    if leaving.is_empty() {
+        return Ok(None);
+    }
     let is_leaving = |key: &str| leaving.iter().any(|leaving| leaving.as_str() == key);
     before.nodes.entries.retain(|key, _| is_leaving(key));
-    let Some(desired) = before.desired.filter(|_| !leaving.is_empty()) else { return Ok(None) };
+    let Some(desired) = before.desired else { return Ok(None) };
     let mut target = Target::new(context, &before.nodes, None, desired)?;
     target.hosts.set_patience(Patience::FullOnce, |_| true);
     Ok(Some(target))

@@ -371,7 +371,9 @@ fn stored<K: ResourceType>(
     let mut values = change.planned.clone();
     let common = values.common_mut();
     common.id = desired.id().into();
-    if let Some(number) = ran.generation.filter(|_| common.generation.is_unknown()) {
+    if let Some(number) = ran.generation
+        && common.generation.is_unknown()
+    {
         common.generation = i64::from(number).into();
     }
     if common.reports.change_plan.is_unknown() {

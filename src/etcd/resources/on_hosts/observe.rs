@@ -89,7 +89,7 @@ pub(crate) fn unobserved(hosts: &Hosts, facts: &Facts, failures: &[HostError]) -
     }
     for (key, fact) in facts {
         let is_reported = failures.iter().any(|error| error.key() == Some(key));
-        if let (Fact::Unknown(why), false) = (fact, is_reported) {
+        if !is_reported && let Fact::Unknown(why) = fact {
             let host = &hosts.target(key).host;
             errors.push((host, Diagnostic::error(format!("Cannot manage host {host}"), why)));
         }
@@ -132,7 +132,7 @@ pub(crate) fn warn_unobserved<D: OnHosts>(
         } else {
             format!("Host {host} could not be observed")
         });
-        if let Some(expected) = target.host_key.clone().filter(|_| is_wrong_key) {
+        if is_wrong_key && let Some(expected) = target.host_key.clone() {
             lock_ignoring_poison(&hosts.context().wrong_keys)
                 .insert((target.host.clone(), expected), diagnostic.clone());
         } else if is_broken || is_wrong_key {

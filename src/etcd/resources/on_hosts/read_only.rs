@@ -86,7 +86,10 @@ pub(super) async fn record<K: ResourceType>(
     let has_failed = outcome.diagnostics.has_errors();
     let [was, now] = [&change.prior, &change.planned].map(|values| &values.common().read_only_user);
     let is_due = if has_failed { !was.is_null() && was != now } else { is_due::<K>(change) };
-    let Some(state) = outcome.state.as_ref().filter(|_| is_due) else { return };
+    if !is_due {
+        return;
+    }
+    let Some(state) = &outcome.state else { return };
     let Ok(target) = ready(setup).and_then(|context| Target::read::<K>(&context, state)) else {
         return;
     };

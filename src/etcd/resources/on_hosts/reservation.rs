@@ -23,7 +23,9 @@ use crate::{
 /// replacement.
 pub(crate) fn note<D: OnHosts>(setup: &Setup, state: &Common) {
     let name = state.name.known().and_then(|name| Name::parse(name).ok());
-    if let (Ok(context), Some(name)) = (ready(setup), name) {
+    if let Ok(context) = ready(setup)
+        && let Some(name) = name
+    {
         context.in_state.note(on_hosts::owner::<D>(&name), state);
     }
 }

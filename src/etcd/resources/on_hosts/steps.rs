@@ -75,7 +75,7 @@ impl<K: Steps> Work for StepRunner<'_, K> {
             // Apply the change to reachable hosts before waiting for the rest, so that a dead host
             // delays no other.
             let skips_unreachable_hosts = announced.is_some() && !steps.is_empty();
-            if let Some(error) = failure.filter(|_| !skips_unreachable_hosts) {
+            if !skips_unreachable_hosts && let Some(error) = failure {
                 return Err(error);
             }
             *lock_ignoring_poison(&self.last) = observed;

@@ -45,7 +45,9 @@ pub(super) async fn update<K: ResourceType>(
     let mut collected = Diagnostics::new();
     let passed = Planned::load(&change.private);
     let mut unidentified = Vec::new();
-    if let (Ok(context), Ok(Some(known))) = (ready(setup), Observed::load(&change.private)) {
+    if let Ok(context) = ready(setup)
+        && let Ok(Some(known)) = Observed::load(&change.private)
+    {
         // The plan has reported the problems.
         let ignored = &mut Diagnostics::new();
         let planned = K::read(&change.planned, &context.archives, ignored);

@@ -189,9 +189,11 @@ impl<'a> Route<'a> {
     /// the archive.
     async fn download(&self) -> Result<Option<InstallResponse>, HostError> {
         let installed = self.find_installed().await?;
-        let (None, Some(download_url)) = (&installed, self.downloads().direct_url(&self.release))
-        else {
+        if installed.is_some() {
             return Ok(installed);
+        }
+        let Some(download_url) = self.downloads().direct_url(&self.release) else {
+            return Ok(None);
         };
         let direct = InstallHeader { download_url, ..self.header.clone() };
         self.try_without_upload(direct).await

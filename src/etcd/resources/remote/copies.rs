@@ -70,7 +70,8 @@ pub(crate) async fn add(
     });
     let reads: Vec<_> = reads.collect();
     for (key, response) in join_all(reads).await {
-        if let (Ok(Ok(response)), Some(Fact::Known(host))) = (response, observed.hosts.get_mut(key))
+        if let Ok(Ok(response)) = response
+            && let Some(Fact::Known(host)) = observed.hosts.get_mut(key)
         {
             let member_revision = host.etcd.as_ref().map(|member| member.revision);
             host.copies = Some(CopiesFact { member_revision, ..fact(response) });

@@ -102,9 +102,11 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
         }),
         generation: generation.and_then(|file| serde_json::from_str(&file.content?).ok()),
         timer_helper: Some(!response.timer_helper_version.is_empty()),
-        other_timer_helper: Some(response.timer_helper_version)
-            .filter(|_| response.is_timer_helper_other)
-            .unwrap_or_default(),
+        other_timer_helper: if response.is_timer_helper_other {
+            response.timer_helper_version
+        } else {
+            String::new()
+        },
         space: response.space.into_iter().map(space).collect(),
         ca_connection: CheckResult::reported(response.issuers.pop().map(|issuer| issuer.error)),
         users: users().map(|user| user.name.clone()).collect(),

@@ -19,7 +19,8 @@ use crate::{
 };
 
 pub(super) fn of_node(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Problem> {
-    let (desired, Some(host)) = (state.desired, state.host(key)) else { return Vec::new() };
+    let desired = state.desired;
+    let Some(host) = state.host(key) else { return Vec::new() };
     let name = &desired.nodes[key].host;
     let failed_renewal = |role: Role| {
         let stem = names::renewal(&desired.name, role.as_str());

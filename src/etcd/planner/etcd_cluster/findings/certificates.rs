@@ -142,8 +142,10 @@ pub(super) fn is_accepted(desired: &Desired, key: &NodeKey, host: &HostFacts, ro
 
 /// Source addresses of the host's peer connections that the certificate does not list.
 fn unlisted_sources<'a>(host: &'a HostFacts, role: Role, named: &[String]) -> Vec<&'a str> {
-    let sources = host.sources.iter().filter(|_| role == Role::Peer);
-    sources.filter(|source| !named.contains(source)).map(String::as_str).collect()
+    if role != Role::Peer {
+        return Vec::new();
+    }
+    host.sources.iter().filter(|source| !named.contains(source)).map(String::as_str).collect()
 }
 
 /// A peer certificate may list extra addresses, which the host once used as source addresses.

@@ -45,7 +45,7 @@ pub fn admitted(desired: &Desired, role: Role) -> String {
 /// connections.
 pub fn subject(desired: &Desired, key: &NodeKey, role: Role, sources: &[String]) -> Subject {
     let node = &desired.nodes[key];
-    let admin_user = desired.admin_user.clone().filter(|_| role == Role::Client);
+    let admin_user = if role == Role::Client { desired.admin_user.clone() } else { None };
     let common_name = admin_user.unwrap_or_else(|| common_name(&desired.name, role));
     let mut sans = vec![admitted(desired, role)];
     // Name constraints rarely permit these.
@@ -75,7 +75,9 @@ pub fn subject(desired: &Desired, key: &NodeKey, role: Role, sources: &[String])
     if desired.certificate_domain.is_none() {
         sans.extend(aliases);
     }
-    if let Some(former) = desired.change.former_places.get(key).filter(|_| role != Role::Client) {
+    if role != Role::Client
+        && let Some(former) = desired.change.former_places.get(key)
+    {
         sans.extend(former.names.iter().cloned());
     }
     let (dns_names, ip_addresses) = split_sans(sans);

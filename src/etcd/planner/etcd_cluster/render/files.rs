@@ -230,7 +230,9 @@ fn tls(desired: &Desired, key: &NodeKey) -> Vec<Block> {
         if is_anonymous {
             return options;
         }
-        if let Some(gateway) = GatewayFiles::in_use(desired, key).filter(|_| role == Role::Server) {
+        if role == Role::Server
+            && let Some(gateway) = GatewayFiles::in_use(desired, key)
+        {
             options.extend([
                 ("trusted-ca-file", quote(&gateway.anchors)),
                 ("client-cert-file", quote(&gateway.identity)),

@@ -113,7 +113,8 @@ fn effects(desired: &Desired, unit: &str, found: &PreviousCa) -> String {
 
 /// Checks the standbys that a change adds.
 pub(super) fn check_joining(view: &View<Desired>, diagnostics: &mut Diagnostics) {
-    if let Some(root) = view.desired.root_fingerprint.as_ref().filter(|_| !view.joining.is_empty())
+    if !view.joining.is_empty()
+        && let Some(root) = &view.desired.root_fingerprint
     {
         check_standbys(view, root, diagnostics);
     }

@@ -226,7 +226,8 @@ async fn add_members_in_rotation(
     });
     let queries: Vec<_> = queries.collect();
     for (key, response) in join_all(queries).await {
-        if let (Ok(Ok(response)), Some(Fact::Known(host))) = (response, observed.hosts.get_mut(key))
+        if let Ok(Ok(response)) = response
+            && let Some(Fact::Known(host)) = observed.hosts.get_mut(key)
         {
             host.etcd_in_rotation = from_response(response, "").etcd.filter(|etcd| etcd.reachable);
         }
