@@ -2,7 +2,7 @@
 
 use planner::{
     etcd_cluster::names::TIMER_HELPER,
-    etcd_status::{Action, Cluster, Diagnosis, Fleet, Problem, Timestamp},
+    etcd_status::{Action, Cluster, DoctorReport, Fleet, Problem, Timestamp},
     units::{ago, size, until},
 };
 
@@ -80,7 +80,7 @@ pub fn cluster(cluster: &Cluster, now: Timestamp, style: Style) -> String {
 /// and `ssh` returns the command that logs in to a host.
 pub fn diagnosis(
     cluster: &str,
-    Diagnosis { problems, checks, recoveries }: &Diagnosis,
+    DoctorReport { problems, checks, recoveries }: &DoctorReport,
     cli: &str,
     ssh: &dyn Fn(&str) -> String,
     style: Style,

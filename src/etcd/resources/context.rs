@@ -49,7 +49,7 @@ pub(crate) struct Context {
 impl Context {
     /// Records that this run generates the root of the CA with this name.
     pub(crate) fn note_generated_root(&self, ca: &str) {
-        self.names.take(When::Planned, &format!("generated root {ca}"), [""]);
+        self.names.reserve(When::Planned, &format!("generated root {ca}"), [""]);
     }
 
     pub(crate) fn generates_root(&self, ca: &str) -> bool {
@@ -83,7 +83,7 @@ pub(crate) struct Names(Mutex<BTreeSet<(When, String, String)>>);
 impl Names {
     /// Reserves an owner name on hosts. Returns `false` if another creation in this run has it on
     /// any of them.
-    pub(crate) fn take<'a>(
+    pub(crate) fn reserve<'a>(
         &self,
         when: When,
         owner: &str,
@@ -133,13 +133,16 @@ mod tests {
     fn a_name_can_be_reserved_once_per_host() {
         let names = Names::default();
         let owner = "etcd_cluster/k8s";
-        assert!(names.take(When::Planned, owner, ["a", "b"]));
-        assert!(names.take(When::Created, owner, ["a", "b"]));
-        assert!(names.take(When::Planned, owner, ["c", "d"]), "other hosts");
-        assert!(names.take(When::Planned, "etcd_cluster/events", ["a"]));
+        assert!(names.reserve(When::Planned, owner, ["a", "b"]));
+        assert!(names.reserve(When::Created, owner, ["a", "b"]));
+        assert!(names.reserve(When::Planned, owner, ["c", "d"]), "other hosts");
+        assert!(names.reserve(When::Planned, "etcd_cluster/events", ["a"]));
         for when in [When::Planned, When::Created] {
-            assert!(!names.take(when, owner, ["b", "e"]));
+            assert!(!names.reserve(when, owner, ["b", "e"]));
         }
-        assert!(names.take(When::Planned, owner, ["e"]), "a failed reservation reserves nothing");
+        assert!(
+            names.reserve(When::Planned, owner, ["e"]),
+            "a failed reservation reserves nothing"
+        );
     }
 }

@@ -74,7 +74,7 @@ impl StateIndex {
     }
 
     /// Records that an object's removal is planned.
-    pub(crate) fn leaves(&self, id: &str) {
+    pub(crate) fn note_removal(&self, id: &str) {
         self.leaving.send_modify(|leaving| {
             leaving.insert(id.to_owned());
         });
@@ -83,7 +83,11 @@ impl StateIndex {
     /// Which of `others` remain after the run that removes the object `id`. A destroy reads nothing
     /// and plans dependents first (`DestroyEdgeTransformer` in OpenTofu and Terraform). Objects
     /// that were removed from the configuration are read and then planned in any order.
-    pub(crate) async fn stay(&self, id: &str, mut others: BTreeSet<String>) -> BTreeSet<String> {
+    pub(crate) async fn remaining(
+        &self,
+        id: &str,
+        mut others: BTreeSet<String>,
+    ) -> BTreeSet<String> {
         let mut leaving = self.leaving.subscribe();
         if self.has(id) {
             let all = leaving.wait_for(|leaving| others.is_subset(leaving));
@@ -95,7 +99,7 @@ impl StateIndex {
     }
 
     /// The ID and state of the object with this owner name, if that same object is on these hosts.
-    pub(crate) fn on(&self, owner: &str, facts: &Facts) -> Option<(String, Common)> {
+    pub(crate) fn find_on_hosts(&self, owner: &str, facts: &Facts) -> Option<(String, Common)> {
         let objects = lock_ignoring_poison(&self.objects);
         facts.values().filter_map(Fact::known).find_map(|host| {
             let (id, (name, state)) = objects.get_key_value(&host.owner.as_ref()?.id)?;
@@ -125,16 +129,16 @@ mod tests {
             [(key, Fact::Known(host))].into()
         };
         let owner = "etcd_cluster/k8s";
-        assert_eq!(objects.on(owner, &with("1")), None);
+        assert_eq!(objects.find_on_hosts(owner, &with("1")), None);
         let state =
             Common { id: "1".into(), deletion_protection: false.into(), ..Common::default() };
         objects.note(owner.to_owned(), &state);
-        let (id, kept) = objects.on(owner, &with("1")).expect("it is there");
+        let (id, kept) = objects.find_on_hosts(owner, &with("1")).expect("it is there");
         assert_eq!(id, "1");
         assert_eq!(kept, state);
-        assert_eq!(objects.on(owner, &with("2")), None);
-        assert_eq!(objects.on("etcd_cluster/events", &with("1")), None);
-        assert_eq!(objects.on(owner, &Facts::new()), None);
+        assert_eq!(objects.find_on_hosts(owner, &with("2")), None);
+        assert_eq!(objects.find_on_hosts("etcd_cluster/events", &with("1")), None);
+        assert_eq!(objects.find_on_hosts(owner, &Facts::new()), None);
     }
 
     #[tokio::test(start_paused = true)]
@@ -142,19 +146,20 @@ mod tests {
         let ids =
             |ids: &[&str]| -> BTreeSet<String> { ids.iter().map(ToString::to_string).collect() };
         let objects = StateIndex::default();
-        objects.leaves("cluster");
-        let stay = objects.stay("ca", ids(&["cluster", "other"])).await;
-        assert_eq!(stay, ids(&["other"]));
+        objects.note_removal("cluster");
+        let remaining = objects.remaining("ca", ids(&["cluster", "other"])).await;
+        assert_eq!(remaining, ids(&["other"]));
         // The objects were removed from the configuration, and the other one is planned a moment
         // later.
         let ca = Common { id: "ca".into(), ..Common::default() };
         objects.note("etcd_step_ca/main".to_owned(), &ca);
         let later = async {
             tokio::time::sleep(Duration::from_secs(1)).await;
-            objects.leaves("other");
+            objects.note_removal("other");
         };
-        let (stay, ()) = tokio::join!(objects.stay("ca", ids(&["cluster", "other"])), later);
-        assert_eq!(stay, ids(&[]));
-        assert_eq!(objects.stay("ca", ids(&["third"])).await, ids(&["third"]));
+        let (remaining, ()) =
+            tokio::join!(objects.remaining("ca", ids(&["cluster", "other"])), later);
+        assert_eq!(remaining, ids(&[]));
+        assert_eq!(objects.remaining("ca", ids(&["third"])).await, ids(&["third"]));
     }
 }

@@ -103,7 +103,7 @@ impl Entry {
     }
 
     /// A step must lead to a second value within the limits.
-    fn fits(self, unit: Unit, max: i64) -> bool {
+    fn is_within_limits(self, unit: Unit, max: i64) -> bool {
         let other = match self.end {
             Some(end) => end,
             None if unit == DAY_FROM_END => self.start - self.step,
@@ -169,7 +169,7 @@ impl Field {
             if unit == DAY_FROM_END {
                 max -= 3;
             }
-            if !entry.fits(unit, max) {
+            if !entry.is_within_limits(unit, max) {
                 return Err(invalid());
             }
         }

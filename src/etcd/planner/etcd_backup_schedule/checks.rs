@@ -29,19 +29,19 @@ pub(super) fn check(stage: Stage, view: &View) -> Diagnostics {
 }
 
 const CHECKS: [Check<View>; 11] = [
-    row(&[Stage::PlanChange], refuse),
+    row(&[Stage::PlanChange], refuse_immutable_changes),
     // Not at plan time, because the same apply may create the new machine.
     row(&[Stage::Change], on_hosts::refuse_unreachable_new_hosts),
     row(CREATIONS, admission::admit),
     row(JOINS, admission::admit_joining),
     row(CREATIONS, on_hosts::warn_resumed),
-    row(&[Stage::PlanChange], new_paths),
+    row(&[Stage::PlanChange], check_new_paths),
     // Hosts may have changed since the plan.
     row(ALL_WRITES, hosts),
-    row(&[Stage::Read, Stage::Removal], lost_ledger),
+    row(&[Stage::Read, Stage::Removal], refuse_lost_ledger),
     row(&[Stage::Read, Stage::Change], on_hosts::refuse_different_id),
     row(&[Stage::Read], problems::warn),
-    row(&[Stage::PlanCreation, Stage::PlanChange], new_ineffective_retention),
+    row(&[Stage::PlanCreation, Stage::PlanChange], warn_of_new_ineffective_retention),
 ];
 
 /// Whether a change uses paths that the refresh has not observed.
@@ -52,7 +52,7 @@ pub fn needs_other_paths(view: &View) -> bool {
     })
 }
 
-fn new_paths(view: &View, diagnostics: &mut Diagnostics) {
+fn check_new_paths(view: &View, diagnostics: &mut Diagnostics) {
     if let Some(hosts) = &view.answers {
         check_hosts(&view.desired, hosts, diagnostics);
     }
@@ -62,13 +62,14 @@ fn hosts(view: &View, diagnostics: &mut Diagnostics) {
     check_hosts(&view.desired, &view.observed, diagnostics);
 }
 
-fn lost_ledger(view: &View, diagnostics: &mut Diagnostics) {
+fn refuse_lost_ledger(view: &View, diagnostics: &mut Diagnostics) {
     let what = format!("Backup schedule {}", view.desired.name);
     on_hosts::refuse_missing_ledger_entry(view, &what, &job_file(&view.desired.name), diagnostics);
 }
 
-/// The refresh reports what the state already has.
-fn new_ineffective_retention(view: &View, diagnostics: &mut Diagnostics) {
+/// Warns only if this change makes the retention ineffective. Otherwise the refresh has already
+/// warned.
+fn warn_of_new_ineffective_retention(view: &View, diagnostics: &mut Diagnostics) {
     if view.before.as_ref().and_then(ineffective_retention).is_none() {
         diagnostics.extend(view.desired.warnings(ineffective_retention(&view.desired)));
     }
@@ -101,7 +102,7 @@ fn check_hosts(configured: &Desired, observed: &Observed, diagnostics: &mut Diag
 }
 
 /// Rejects changes that would leave files behind on the hosts, or mix the backups of two clusters.
-fn refuse(view: &View, diagnostics: &mut Diagnostics) {
+fn refuse_immutable_changes(view: &View, diagnostics: &mut Diagnostics) {
     let Some(before) = &view.before else { return };
     let configured = &view.desired;
     let mut names = vec![(Common::NAME, before.name.to_string(), configured.name.to_string())];

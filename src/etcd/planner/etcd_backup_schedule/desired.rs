@@ -116,8 +116,8 @@ pub struct Desired {
     /// When backups expire.
     pub retention: Retention,
     /// The node whose host deletes expired backups from the bucket.
-    pub cleaner: Option<NodeKey>,
-    /// An attribute that is set, and has no effect for lack of such a node.
+    pub retention_node: Option<NodeKey>,
+    /// An attribute that is set, but has no effect because `retention.node` is not.
     pub ineffective_setting: Option<String>,
     /// The node that runs restore tests, and their calendar expression.
     pub rehearsal: Option<(NodeKey, String)>,
@@ -132,7 +132,7 @@ pub struct Desired {
 }
 
 impl Desired {
-    /// Validates a configuration and collects its problems. `record` is left empty.
+    /// Validates a configuration and collects its diagnostics. `record` is left empty.
     pub fn read(config: &Config, cluster: Cluster, diagnostics: &mut Diagnostics) -> Option<Self> {
         let name = read_name(config, diagnostics);
         let nodes = node::resolve(&config.common.nodes, diagnostics);
@@ -164,7 +164,7 @@ impl Desired {
         let rules = config.retention.or_default();
         let is_enforced = !rules.node.is_null() || !config.directory.is_null();
         let retention = retention::read(&rules, days, is_enforced, diagnostics);
-        let cleaner = rules.node.as_deref().and_then(|key| {
+        let retention_node = rules.node.as_deref().and_then(|key| {
             let found = nodes.keys().find(|node| node.as_str() == key).cloned();
             if found.is_none() {
                 diagnostics.error(
@@ -201,7 +201,7 @@ impl Desired {
             directory,
             retention: retention?,
             ineffective_setting: retention::ineffective(config),
-            cleaner,
+            retention_node,
             rehearsal,
             deltas,
             secrets_version: config.secrets_version.cloned(),

@@ -34,7 +34,7 @@ pub(super) fn diagnose(desired: &Desired, observed: &Observed) -> Diagnosis {
     Diagnosis::new(problems, status)
 }
 
-/// These are not drift, because no apply can free disk space or grant a permission.
+/// The problems that are not drift, because no apply can free disk space or grant a permission.
 fn other_than_drift(desired: &Desired, observed: &Observed) -> Vec<Problem> {
     let mut found = Vec::from_iter(ineffective_retention(desired));
     for key in desired.nodes.keys() {
@@ -44,7 +44,8 @@ fn other_than_drift(desired: &Desired, observed: &Observed) -> Vec<Problem> {
         };
         let record = record(desired, host).unwrap_or_default();
         let node = desired.label(key);
-        // One warning: the CLI shows only the first of several with one summary.
+        // The warnings are joined, because the CLI shows only the first of several with the same
+        // summary.
         let text = record.warnings.join(" ").replace(char::is_control, " ");
         if !text.is_empty() {
             let sentence = format!("{node}: {}", text.trim_end_matches(['.', ' ']));

@@ -24,10 +24,10 @@ use crate::{
 
 /// The number of consecutive failed runs that counts as drift. A store may be down briefly, and
 /// another host then takes over.
-const FAILURES: u32 = 2;
+const FAILURES_FOR_DRIFT: u32 = 2;
 
 /// The latest backup is overdue after this many intervals plus `SLACK_S`.
-const MISSED: i64 = 3;
+const MISSED_INTERVALS: i64 = 3;
 const SLACK_S: i64 = 900;
 const DAY_MS: i64 = 86_400_000;
 
@@ -64,7 +64,7 @@ pub(super) fn findings(
         }
     }
     let update = SecretsUpdate::of(desired, observed, key, host);
-    causes.extend(secrets(desired, &layout, host, &update));
+    causes.extend(secrets_cause(desired, &layout, host, &update));
     causes.extend(layout.differences(Part::Support, host));
     let verifies_secrets =
         desired.is_enabled && !causes.is_empty() && !update.unverified.secrets.is_empty();
@@ -75,16 +75,19 @@ pub(super) fn findings(
     found.extend(certificate.map(|cause| Finding { cause, step: Step::Certify { node: node() } }));
     // The restore test waits for a pending backup on the first node.
     let first = desired.nodes.keys().next();
-    let waits =
-        first.and_then(|first| backup(desired, observed, first, observed.host(first)?)).is_some();
+    let waits = first
+        .and_then(|first| backup_cause(desired, observed, first, observed.host(first)?))
+        .is_some();
     let rehearsal =
-        || rehearsal(desired, key, host).filter(|cause| !waits || *cause != Cause::Pending);
+        || rehearsal_cause(desired, key, host).filter(|cause| !waits || *cause != Cause::Pending);
     let verification = verifies_secrets.then_some(Cause::Pending);
-    if let Some(cause) = backup(desired, observed, key, host).or_else(rehearsal).or(verification) {
+    if let Some(cause) =
+        backup_cause(desired, observed, key, host).or_else(rehearsal).or(verification)
+    {
         found.push(Finding { cause, step: Step::TakeBackup { node: node(), verifies_secrets } });
     }
     found.extend(
-        delta(desired, observed, key, host)
+        delta_cause(desired, observed, key, host)
             .map(|cause| Finding { cause, step: Step::SaveDelta { node: node() } }),
     );
     if host.journal.as_ref().is_some_and(|entry| entry.id == desired.id) {
@@ -94,7 +97,7 @@ pub(super) fn findings(
 }
 
 /// Compares the secrets on a host with the configured version and access key IDs.
-fn secrets(
+fn secrets_cause(
     desired: &Desired,
     layout: &Layout<Part>,
     host: &HostFacts,
@@ -121,7 +124,7 @@ pub(super) fn record(desired: &Desired, host: &HostFacts) -> Option<Record> {
 
 /// Why this host must take a backup now: its backups are failing, or it is the first node and there
 /// is no recent backup with the current settings.
-fn backup(
+fn backup_cause(
     desired: &Desired,
     observed: &Observed,
     key: &NodeKey,
@@ -131,7 +134,7 @@ fn backup(
         return None;
     }
     let record = record(desired, host).unwrap_or_default();
-    if record.failures >= FAILURES || !record.superseded_by.is_empty() {
+    if record.failures >= FAILURES_FOR_DRIFT || !record.superseded_by.is_empty() {
         return Some(Cause::Drift(format!("backups are failing: {}", record.error)));
     }
     let is_first = desired.nodes.keys().next() == Some(key);
@@ -143,7 +146,7 @@ fn backup(
                 .to_owned(),
         )),
         Some(newest_ms) => {
-            let limit_ms = (interval_s(&desired.calendar) * MISSED + SLACK_S) * 1000;
+            let limit_ms = (interval_s(&desired.calendar) * MISSED_INTERVALS + SLACK_S) * 1000;
             let is_old = host.now_ms - newest_ms > limit_ms;
             is_old.then(|| {
                 Cause::Drift(format!("there has been no backup since {}", rfc3339(newest_ms)))
@@ -153,7 +156,7 @@ fn backup(
 }
 
 /// Why this host must run a restore test now: the last one failed or is too old.
-fn rehearsal(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Cause> {
+fn rehearsal_cause(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Cause> {
     if !desired.is_enabled {
         return None;
     }
@@ -169,7 +172,7 @@ fn rehearsal(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Cause
     match record.rehearsed_ms {
         0 => Some(Cause::Pending),
         _ if record.fingerprint != job(desired, key)?.fingerprint() => Some(Cause::Pending),
-        rehearsed_ms => (age_ms > i64::from(days) * MISSED * DAY_MS).then(|| {
+        rehearsed_ms => (age_ms > i64::from(days) * MISSED_INTERVALS * DAY_MS).then(|| {
             let since = rfc3339(rehearsed_ms);
             Cause::Drift(format!("no restore test has passed since {since}"))
         }),
@@ -181,7 +184,7 @@ pub fn newest(desired: &Desired, observed: &Observed) -> Option<i64> {
     newest_record(desired, observed).map(|record| record.verified_ms)
 }
 
-/// The record that names that backup.
+/// The record of the latest backup in the configured location.
 pub(crate) fn newest_record(desired: &Desired, observed: &Observed) -> Option<Record> {
     let location = desired.location();
     let records = desired.nodes.keys().filter_map(|key| record(desired, observed.host(key)?));
@@ -207,7 +210,12 @@ pub fn recovery_point(desired: &Desired, observed: &Observed) -> Option<Progress
 
 /// Why this host must save a delta now: it is the first node, and has not saved one with the
 /// current settings, or no host has saved one recently.
-fn delta(desired: &Desired, observed: &Observed, key: &NodeKey, host: &HostFacts) -> Option<Cause> {
+fn delta_cause(
+    desired: &Desired,
+    observed: &Observed,
+    key: &NodeKey,
+    host: &HostFacts,
+) -> Option<Cause> {
     let is_first = desired.nodes.keys().next() == Some(key);
     if !(desired.is_enabled && is_first) {
         return None;
@@ -217,7 +225,7 @@ fn delta(desired: &Desired, observed: &Observed, key: &NodeKey, host: &HostFacts
         return Some(Cause::Pending);
     };
     let newest_ms = recovery_point(desired, observed)?.at_ms;
-    let limit_ms = (i64::from(deltas.interval_s) * MISSED + SLACK_S) * 1000;
+    let limit_ms = (i64::from(deltas.interval_s) * MISSED_INTERVALS + SLACK_S) * 1000;
     (host.now_ms.saturating_sub(newest_ms) > limit_ms).then(|| {
         let sentence = format!("there has been no recovery point since {}", rfc3339(newest_ms));
         Cause::Drift(if own.error.is_empty() {

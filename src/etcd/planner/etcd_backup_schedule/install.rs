@@ -86,7 +86,7 @@ pub(super) fn job(desired: &Desired, key: &NodeKey) -> Option<Job> {
         s3: desired.s3.clone(),
         directory: desired.directory.clone(),
         retention: desired.retention,
-        cleans_bucket: desired.cleaner.as_ref() == Some(key),
+        cleans_bucket: desired.retention_node.as_ref() == Some(key),
         secrets_file: desired.secrets_version.map(|_| secrets_file(&desired.name)),
         secrets_version: desired.secrets_version,
         rehearsal_days: rehearsal_days(desired, key),
@@ -185,7 +185,7 @@ pub(super) fn files(desired: &Desired, key: &NodeKey) -> Vec<RenderedFile> {
 }
 
 /// Paths of the units that an earlier configuration may have left.
-fn unwanted(desired: &Desired, key: &NodeKey) -> Vec<String> {
+fn obsolete_unit_paths(desired: &Desired, key: &NodeKey) -> Vec<String> {
     let tasks = [
         rehearsal(desired, key).is_none().then_some(REHEARSAL),
         desired.deltas.is_none().then_some(DELTA),
@@ -234,7 +234,7 @@ fn timer_file(desired: &Desired, Task { description, .. }: Task, calendar: &str)
 pub(super) enum Part {
     /// The job file and the units.
     Job,
-    /// What the job's runs need, and what describes them.
+    /// The directories that the job needs, and the schedule's metrics file.
     Support,
     /// The configured directory for backups.
     Backups,
@@ -245,8 +245,8 @@ pub(super) fn layout(desired: &Desired, key: &NodeKey) -> Layout<Part> {
     let name = &desired.name;
     let mut layout = Layout::new(desired.owner());
     layout.add(Part::Job, files(desired, key).into_iter().map(read_by_root));
-    // The job file changes with them.
-    let obsolete_units = unwanted(desired, key).into_iter();
+    // Obsolete units need not be observed, because the job file changes with them.
+    let obsolete_units = obsolete_unit_paths(desired, key).into_iter();
     layout.add(Part::Job, obsolete_units.map(|path| Entry::absent(path).unobserved()));
     layout.add(Part::Job, [Entry::timer_helper()]);
 

@@ -13,7 +13,7 @@ use crate::backup::AccessKey;
 /// The secrets that a configuration calls for, without their values.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Needs {
-    /// Those that at least one host cannot do without.
+    /// The secrets that at least one host requires.
     pub(super) required: Inventory,
     pub(super) has_ping: bool,
     /// Whether the previous configuration has the same `secrets_version`.
@@ -50,7 +50,8 @@ impl Needs {
         }
     }
 
-    /// The part whose change alone reaches the hosts.
+    /// A copy with only the access key IDs. Of these needs, only a change of an ID counts as a
+    /// change of the settings.
     pub(super) fn key_ids(&self) -> Self {
         let mut required = self.required.clone();
         required.retain(|_, id| !id.is_empty());

@@ -56,7 +56,7 @@ impl OnHosts for Desired {
         Self { secrets: Needs::between(before, &self), ..self }
     }
 
-    fn leaves_with(&self) -> Option<String> {
+    fn removed_with_owner(&self) -> Option<String> {
         let source = source_owner(&self.cluster.name, self.cluster.ca_directory.is_some());
         self.cluster.talos.is_none().then_some(source)
     }

@@ -46,11 +46,11 @@ pub(super) fn read(
 pub(super) fn ineffective(config: &Config) -> Option<String> {
     let rules = config.retention.or_default();
     // Each host prunes its own directory, which holds neither versions nor deltas.
-    let is_idle = |value: &Attr<i64>| !value.is_null() && config.directory.is_null();
+    let has_no_effect = |value: &Attr<i64>| !value.is_null() && config.directory.is_null();
     let keeps_deltas = !config.point_in_time_recovery.or_default().days.is_null();
     let settings = [
-        (Config::RETENTION, RetentionConfig::DAYS, is_idle(&rules.days)),
-        (Config::RETENTION, RetentionConfig::KEEP_LAST, is_idle(&rules.keep_last)),
+        (Config::RETENTION, RetentionConfig::DAYS, has_no_effect(&rules.days)),
+        (Config::RETENTION, RetentionConfig::KEEP_LAST, has_no_effect(&rules.keep_last)),
         (Config::RETENTION, RetentionConfig::DELETE_VERSIONS, rules.delete_versions.is_true()),
         (Config::POINT_IN_TIME_RECOVERY, RetentionConfig::DAYS, keeps_deltas),
     ];

@@ -37,8 +37,8 @@ pub(super) fn read(text: &str) -> String {
     interval.unwrap_or_else(|| text.to_owned())
 }
 
-/// Problems with the value of an attribute `schedule`. They do not depend on the cluster, which may
-/// be unknown.
+/// The diagnostics for the value of an attribute `schedule`. They do not depend on the cluster,
+/// which may be unknown.
 pub fn check(text: &str) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     match Calendar::parse(&read(text)) {

@@ -69,7 +69,7 @@ pub struct SecretsUpdate {
     /// What a backup on this host verifies next.
     pub unverified: Unverified,
     /// The nodes that have this version, and therefore the right secrets.
-    pub witnesses: Vec<NodeKey>,
+    pub reference_nodes: Vec<NodeKey>,
     /// The other nodes that could have it, but are unreachable.
     pub unreachable: Vec<NodeKey>,
 }
@@ -86,10 +86,10 @@ impl SecretsUpdate {
         }
         let needs = &desired.secrets;
         let stored = intact(desired, host);
-        let on_trial = Manifest::unverified_on(host);
+        let unverified = Manifest::unverified_on(host);
         let is_kept = |name: &SecretName, id: &String| {
             stored.is_some_and(|stored| stored.get(name) == Some(id))
-                && !on_trial.contains(name)
+                && !unverified.contains(name)
                 && !(needs.replaces_identity && *name == SecretName::Identity)
         };
         let mut update = Self { replaces_file: stored.is_none(), ..Self::default() };
@@ -110,7 +110,7 @@ impl SecretsUpdate {
         for node in desired.nodes.keys() {
             match observed.host(node) {
                 Some(host) if intact(desired, host).is_some() => {
-                    update.witnesses.push(node.clone());
+                    update.reference_nodes.push(node.clone());
                 }
                 Some(_) => {}
                 None => update.unreachable.push(node.clone()),
@@ -130,7 +130,7 @@ impl SecretsUpdate {
 /// limits what an attacker on another host can do.
 pub fn may_have(desired: &Desired, key: &NodeKey, name: &SecretName) -> bool {
     match name {
-        SecretName::DeletingKey => desired.cleaner.as_ref() == Some(key),
+        SecretName::DeletingKey => desired.retention_node.as_ref() == Some(key),
         SecretName::ReadingKey
         | SecretName::KmsReadingKey
         | SecretName::Identity
@@ -139,7 +139,7 @@ pub fn may_have(desired: &Desired, key: &NodeKey, name: &SecretName) -> bool {
     }
 }
 
-/// Whether a block that is still configured can have this secret, and can do without it.
+/// Whether this secret is optional in a block that is still configured.
 fn is_optional(needs: &Needs, name: &SecretName) -> bool {
     (needs.has_ping && name.is_ping_url())
         || (*name == SecretName::NoProxy && needs.required.contains_key(&SecretName::ProxyUrl))

@@ -13,13 +13,13 @@ fn zones() -> impl Iterator<Item = (&'static str, &'static str)> {
     lines.filter_map(|line| line.split_once(' '))
 }
 
-fn lists(abbreviations: &str, word: &str) -> bool {
+fn has_abbreviation(abbreviations: &str, word: &str) -> bool {
     let mut known = abbreviations.split(' ');
     known.any(|known| known.eq_ignore_ascii_case(word))
 }
 
 fn is_abbreviation(word: &str) -> bool {
-    zones().any(|(_, abbreviations)| lists(abbreviations, word))
+    zones().any(|(_, abbreviations)| has_abbreviation(abbreviations, word))
 }
 
 /// Whether systemd accepts this word as a time zone on some host.
@@ -52,7 +52,7 @@ pub(super) fn is_missing(zone: &str, host: &HostFacts) -> bool {
     };
     let name = local.link_target.split_once("zoneinfo/");
     match name.and_then(|(_, name)| zones().find(|(known, _)| *known == name)) {
-        Some((_, abbreviations)) => !lists(abbreviations, zone),
+        Some((_, abbreviations)) => !has_abbreviation(abbreviations, zone),
         // A copy of a zone file does not reveal which zone it is.
         None => !is_abbreviation(zone),
     }

@@ -17,7 +17,7 @@ use crate::{
 pub type View = on_hosts::View<Desired>;
 
 pub(super) const CHECKS: [Check<View>; 11] = [
-    row(&[Stage::PlanChange], refuse),
+    row(&[Stage::PlanChange], refuse_immutable_changes),
     // Not at plan time, because the same apply may create the new machine.
     row(&[Stage::Change], on_hosts::refuse_unreachable_new_hosts),
     row(CREATIONS, admit),
@@ -27,7 +27,7 @@ pub(super) const CHECKS: [Check<View>; 11] = [
     row(ALL_WRITES, check_paths_unused),
     row(ALL_WRITES, check_user_exists),
     row(ALL_WRITES, check_parents_writable_only_by_root),
-    row(&[Stage::Read, Stage::Removal], lost_ledger),
+    row(&[Stage::Read, Stage::Removal], refuse_lost_ledger),
     row(&[Stage::Read, Stage::Change], on_hosts::refuse_different_id),
     row(&[Stage::Read], problems::warn),
 ];
@@ -46,7 +46,7 @@ fn admit(view: &View, diagnostics: &mut Diagnostics) {
     diagnostics.extend(found);
 }
 
-fn lost_ledger(view: &View, diagnostics: &mut Diagnostics) {
+fn refuse_lost_ledger(view: &View, diagnostics: &mut Diagnostics) {
     let name = &view.desired.name;
     let path = &view.desired.certificate_file;
     on_hosts::refuse_missing_ledger_entry(
@@ -58,7 +58,7 @@ fn lost_ledger(view: &View, diagnostics: &mut Diagnostics) {
 }
 
 /// Rejects changes that would leave files behind on the hosts.
-fn refuse(view: &View, diagnostics: &mut Diagnostics) {
+fn refuse_immutable_changes(view: &View, diagnostics: &mut Diagnostics) {
     let Some(before) = &view.before else { return };
     let desired = &view.desired;
     if desired.is_revocable && !before.is_revocable {

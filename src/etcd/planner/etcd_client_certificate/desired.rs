@@ -80,7 +80,7 @@ const KEY_MODES: [(&str, u32); 4] =
     [("0400", 0o400), ("0440", 0o440), ("0600", 0o600), ("0640", 0o640)];
 
 impl Desired {
-    /// Validates a configuration and collects its problems.
+    /// Validates a configuration and collects its diagnostics.
     pub fn read(
         config: &Config,
         cluster: Cluster,

@@ -56,7 +56,7 @@ fn drift(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<String> {
     sentences
 }
 
-/// Both arguments are the labels of nodes.
+/// The `status` attribute. Both arguments are lists of node labels.
 fn status(invalid: &[String], unobserved: &[String]) -> String {
     let mut parts = Vec::new();
     if !invalid.is_empty() {

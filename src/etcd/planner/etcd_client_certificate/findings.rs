@@ -26,8 +26,8 @@ use crate::{
 pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<Finding<Step>> {
     let node = key.clone();
     let mut found = Vec::new();
-    let roots = roots(desired, host);
-    let certificate = certificate(desired, host);
+    let roots = roots_cause(desired, host);
+    let certificate = certificate_cause(desired, host);
     let is_resumed = has_stopped_path_unit(desired, host);
     let is_due = roots.is_some() || certificate.is_some() || is_resumed;
     let reloaded = if is_due { desired.reload_unit.clone() } else { None };
@@ -62,7 +62,7 @@ pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Ve
 }
 
 /// Why the content of `ca_file` must change.
-fn roots(desired: &Desired, host: &HostFacts) -> Option<Cause> {
+fn roots_cause(desired: &Desired, host: &HostFacts) -> Option<Cause> {
     let path = &desired.ca_file;
     let issuer = &desired.issuer;
     let hash = |path: &str| host.files.get(path).map(|file| file.sha256.clone());
@@ -74,8 +74,9 @@ fn roots(desired: &Desired, host: &HostFacts) -> Option<Cause> {
         let ca = &issuer.name;
         return Some(Cause::Drift(format!("{path} is not the root certificate of CA {ca}")));
     }
-    // It may still have the roots of an earlier `trusted_roots` after the issuer's. A damaged copy
-    // of that root, which the application does not read, shows nothing.
+    // After the issuer's root, the file may still have those of an earlier `trusted_roots`. So it
+    // is compared with the host's copy of the issuer's root, which the application does not read,
+    // unless that copy is damaged.
     let copy = host.files.get(&issuer.root_path()).filter(|file| !file.is_edited());
     let is_edited = host.files.get(path).is_some_and(FileFact::is_edited);
     let differs = copy.is_some_and(|copy| hash(path).as_ref() != Some(&copy.sha256));
@@ -120,7 +121,7 @@ fn fact<'a>(desired: &Desired, host: &'a HostFacts) -> Option<&'a CertificateFac
 }
 
 /// Why the certificate must be reissued.
-fn certificate(desired: &Desired, host: &HostFacts) -> Option<Cause> {
+fn certificate_cause(desired: &Desired, host: &HostFacts) -> Option<Cause> {
     let path = &desired.certificate_file;
     let key = &desired.key_file;
     let Some(fact) = fact(desired, host) else {

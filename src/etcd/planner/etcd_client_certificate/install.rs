@@ -73,7 +73,7 @@ pub(super) fn files(desired: &Desired) -> Vec<RenderedFile> {
 }
 
 /// Paths of the units that an earlier configuration may have left.
-fn unwanted(desired: &Desired) -> Vec<String> {
+fn obsolete_unit_paths(desired: &Desired) -> Vec<String> {
     let mut units = Vec::new();
     if !desired.has_timers {
         units.push(format!("{}.timer", renewal_stem(desired)));
@@ -112,7 +112,8 @@ pub(super) fn layout(desired: &Desired, root_pem: &str) -> Layout<()> {
     let mut layout = Layout::new(desired.owner());
     layout.add((), DIRECTORIES.map(|path| Entry::shared_directory(path, PUBLIC)));
 
-    // Their content depends on the root certificate, so the findings compare fingerprints.
+    // The content of these files depends on the root certificate, so the findings compare
+    // fingerprints.
     let intact = |file, needed_bits| Entry::file(file).rule(Rule::Intact).or_stricter(needed_bits);
     let [root, issuer] = desired.issuer.files(root_pem);
     layout.add((), [intact(root, 0), intact(issuer, 0).with_content()]);
@@ -123,9 +124,9 @@ pub(super) fn layout(desired: &Desired, root_pem: &str) -> Layout<()> {
     layout.observe(desired.paths().into_iter().flat_map(|(_, path)| parents(path)));
 
     layout.add((), [Entry::timer_helper()]);
-    // Only root reads them.
+    // Only root reads the unit files, so a stricter mode is accepted.
     layout.add((), files(desired).into_iter().map(|unit| Entry::file(unit).or_stricter(0)));
-    layout.add((), unwanted(desired).into_iter().map(Entry::absent));
+    layout.add((), obsolete_unit_paths(desired).into_iter().map(Entry::absent));
     layout
 }
 

@@ -20,7 +20,7 @@ pub fn renewing(view: &View) -> Desired {
     let Some(before) = &view.before else { return desired };
     let is_triggered =
         desired.renew_trigger.is_some() && before.renew_trigger != desired.renew_trigger;
-    // The refresh has verified them against the previous CA.
+    // The refresh has verified the certificates against the previous CA.
     let has_other_ca = before.issuer.fingerprint != desired.issuer.fingerprint;
     // Timers cannot renew a revocable certificate.
     let becomes_renewable = before.is_revocable && !desired.is_revocable;

@@ -64,7 +64,7 @@ pub use render::files::{InitialState, files, files_to_join, fingerprint};
 pub use render::gateway::GatewayFiles;
 pub use render::install::{
     before_promotion, before_takeover, data, idle_timers, kept_copies, next_disks,
-    ownership_transfer, prepared, queries, remove_borrowed_client, spare_old_directory,
+    ownership_transfer, prepared, queries, remove_borrowed_client, skip_old_member_data_dir,
     tmpfiles_rule, to_start, units, written, written_without_restart,
 };
 pub use render::layout::user;

@@ -15,7 +15,7 @@ use crate::{
 pub(crate) fn is_same(desired: &Desired, now: &Observed, before: &Observed) -> bool {
     let state = |observed: &Observed| ClusterState::new(desired, observed);
     let has_one_leader = |observed: &Observed| check_single_leader(&state(observed)).is_ok();
-    let agrees = |observed: &Observed| {
+    let members_agree_on_leader = |observed: &Observed| {
         has_one_leader(observed) && has_one_leader(&observed.with_members_in_rotation())
     };
     now.remembers_same_machines(before)
@@ -24,7 +24,7 @@ pub(crate) fn is_same(desired: &Desired, now: &Observed, before: &Observed) -> b
         && drift(&state(now)) == drift(&state(before))
         // An observation taken during an election has two leaders, and must not be kept for later
         // plans.
-        && (agrees(before) || !agrees(now))
+        && (members_agree_on_leader(before) || !members_agree_on_leader(now))
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ use crate::{
     problem::{Problem, ProblemKind},
 };
 
-/// Something that `doctor` has checked in this run, or could not.
+/// A subject that `doctor` has checked in this run, or was unable to check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Check {
     pub subject: String,

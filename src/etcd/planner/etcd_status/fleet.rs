@@ -16,7 +16,7 @@ pub struct Fleet {
     pub clusters: Vec<Cluster>,
     /// Sorted by name.
     pub authorities: Vec<Authority>,
-    /// Those with a backup schedule, sorted by name.
+    /// The Talos clusters that have a backup schedule, sorted by name.
     pub talos_clusters: Vec<TalosCluster>,
     /// Problems that belong to no listed cluster or CA, such as an unreachable host.
     pub problems: Vec<Problem>,
@@ -46,7 +46,8 @@ impl Fleet {
         Self { health, talos_clusters, ..self }
     }
 
-    /// The worst known fact. Only an outage is worse than being one failure away from one.
+    /// The most important problem. Unless the health is critical, a degraded cluster that tolerates
+    /// no further failure comes first.
     pub fn headline(&self) -> Option<Problem> {
         let worst = self.all_problems().into_iter().next();
         let is_critical = self.health == Health::Critical;

@@ -7,7 +7,7 @@ mod authority;
 mod backups;
 mod cluster;
 mod dependent;
-mod diagnosis;
+mod doctor;
 #[cfg(test)]
 mod fixture;
 mod fleet;
@@ -19,7 +19,7 @@ pub use authority::{Authority, Standby};
 pub use backups::{BackupListing, BackupRun, RecoveryWindow, StoredBackup};
 pub use cluster::{Cluster, Expiry, Member};
 pub use dependent::{Backup, Check, Dependent, RecoveryPoint};
-pub use diagnosis::{Diagnosis, SLOW_FSYNC_MS, advise, diagnose};
+pub use doctor::{DoctorReport, SLOW_FSYNC_MS, advise, diagnose};
 pub use fleet::Fleet;
 pub use talos::TalosCluster;
 pub use timestamp::Timestamp;

@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use super::{
     dependent::{Backup, Check, Dependent},
-    diagnosis::Diagnosis,
+    doctor::DoctorReport,
 };
 use crate::problem::{Health, Problem, worst};
 
@@ -12,7 +12,7 @@ use crate::problem::{Health, Problem, worst};
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct TalosCluster {
     pub name: String,
-    /// That of its schedules, not of its members.
+    /// The health of its backup schedules, not of its members.
     pub health: Health,
     pub backups: Vec<Backup>,
     pub problems: Vec<Problem>,
@@ -32,10 +32,10 @@ impl TalosCluster {
         }
     }
 
-    /// The findings of `doctor`.
-    pub fn diagnose(mut self) -> Diagnosis {
+    /// The report of `doctor`.
+    pub fn diagnose(mut self) -> DoctorReport {
         let obstacle = Some("Talos manages them, so run `talosctl health`".to_owned());
         self.checks.push(Check { subject: "the members".to_owned(), obstacle });
-        Diagnosis { problems: self.problems, checks: self.checks, recoveries: Vec::new() }
+        DoctorReport { problems: self.problems, checks: self.checks, recoveries: Vec::new() }
     }
 }

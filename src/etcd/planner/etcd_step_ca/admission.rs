@@ -14,7 +14,7 @@ use crate::{
     pki::issuer::root_path,
 };
 
-/// Collects the problems that prevent creating the CA on its hosts.
+/// Collects the diagnostics that prevent creating the CA on its hosts.
 pub(super) fn admit(
     desired: &Desired,
     observed: &Observed,

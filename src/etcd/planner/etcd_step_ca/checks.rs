@@ -30,7 +30,7 @@ pub(super) const CHECKS: [Check<View>; 20] = [
     row(JOINS, joining_hosts),
     row(&[Stage::Change], former_host::refuse_former_host),
     // A CA that is mistaken for deleted would be recreated, and no client would trust the new one.
-    row(&[Stage::Read, Stage::Removal], forgotten),
+    row(&[Stage::Read, Stage::Removal], refuse_lost_ledger),
     row(&[Stage::Read, Stage::Change], on_hosts::refuse_different_id),
     // Only a warning during a refresh, so that a destroy can proceed.
     row(&[Stage::Read], warn_of_other_root),
@@ -111,7 +111,7 @@ fn unfinished_creation(view: &View, diagnostics: &mut Diagnostics) {
 }
 
 /// Detects a host that has this CA but whose ledger has no entry for it.
-fn forgotten(view: &View, diagnostics: &mut Diagnostics) {
+fn refuse_lost_ledger(view: &View, diagnostics: &mut Diagnostics) {
     let Some(root) = &view.desired.root_fingerprint else {
         return;
     };

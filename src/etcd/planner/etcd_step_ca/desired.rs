@@ -54,7 +54,7 @@ pub struct Desired {
     pub pinned_root: Option<String>,
     /// The active node of the previous apply. Set only during a change.
     pub former_active: Option<NodeKey>,
-    /// That of a state, or 0 if it is unknown.
+    /// The generation in the state, or 0 if it is unknown.
     pub generation: u32,
     pub nodes: BTreeMap<NodeKey, Node>,
     /// The node that signs.
@@ -77,7 +77,7 @@ pub struct Desired {
 pub(super) const CA_LIFETIME_HOURS: u32 = 87_600;
 
 impl Desired {
-    /// Validates a configuration and collects its problems. `root` and `record` are left empty.
+    /// Validates a configuration and collects its diagnostics. `root` and `record` are left empty.
     pub fn read(
         config: &Config,
         certificates: &Certificates,
@@ -220,7 +220,7 @@ impl Desired {
             names::directory(self.instance.as_ref()),
             self.provisioner,
             self.origin.identity(),
-            self.takeover_mark()
+            self.takeover_suffix()
         );
         sha256(text.as_bytes())
     }
@@ -245,13 +245,13 @@ impl Desired {
             self.port,
             self.provisioner,
             self.lifetimes.join(","),
-            self.takeover_mark()
+            self.takeover_suffix()
         );
         sha256(text.as_bytes())
     }
 
     /// Empty without a takeover, so that the hashes of other CAs do not change.
-    fn takeover_mark(&self) -> &'static str {
+    fn takeover_suffix(&self) -> &'static str {
         if self.previous_unit.is_some() { " takeover" } else { "" }
     }
 }

@@ -28,11 +28,12 @@ use crate::{
 
 const DAY_MS: i64 = 24 * 3_600_000;
 
-/// How long before its expiry a CA has a problem. Distributing a new root takes weeks.
-const SOON_DAYS: i64 = 90;
+/// How many days in advance a CA's expiry is reported as a problem. Distributing a new root takes
+/// weeks.
+const EXPIRY_PROBLEM_DAYS: i64 = 90;
 
 /// A plan gives notice of a necessary rotation earlier, without failing a health check for a year.
-const NOTICE_DAYS: i64 = 365;
+const EXPIRY_NOTICE_DAYS: i64 = 365;
 
 /// The root or the intermediate on one host.
 struct Expiry<'a> {
@@ -119,7 +120,8 @@ pub(super) fn diagnose(desired: &Desired, observed: &Observed) -> Diagnosis {
 }
 
 fn other_than_drift(desired: &Desired, observed: &Observed) -> Vec<Problem> {
-    let expiring = Expiry::all(desired, observed).into_iter().filter(|one| one.days() < SOON_DAYS);
+    let expiring =
+        Expiry::all(desired, observed).into_iter().filter(|one| one.days() < EXPIRY_PROBLEM_DAYS);
     let standbys = desired.nodes.iter().filter(|(key, _)| **key != desired.active);
     let unreachable =
         standbys.filter(|(key, _)| observed.host(key).is_none()).map(|(key, node)| {
@@ -187,7 +189,7 @@ fn why_not_signing(desired: &Desired, observed: &Observed) -> Option<String> {
         Some(ca) if ca.healthy => return None,
         Some(ca) if ca.present => {
             let unit = host.units.get(&names::unit(desired.instance.as_ref()));
-            format!("step-ca on {label} is not responding{}", drop_in::because(unit))
+            format!("step-ca on {label} is not responding{}", drop_in::cause_suffix(unit))
         }
         _ => format!("there is no CA on {label}"),
     })
@@ -228,7 +230,9 @@ fn impact(desired: &Desired, key: &NodeKey, observed: &Observed) -> Impact {
 pub(super) fn warnings(view: &View, diagnostics: &mut Diagnostics) {
     problems::warn(view, diagnostics);
     let mut later = Expiry::all(&view.desired, &view.observed);
-    later.retain(|one| (SOON_DAYS..NOTICE_DAYS).contains(&one.days()) && !one.is_signed_by_parent);
+    later.retain(|one| {
+        (EXPIRY_PROBLEM_DAYS..EXPIRY_NOTICE_DAYS).contains(&one.days()) && !one.is_signed_by_parent
+    });
     diagnostics.extend(view.desired.warnings(later.into_iter().map(Expiry::problem)));
 }
 

@@ -420,7 +420,7 @@ fn unit(
     }
     let is_overridden =
         fact.is_some_and(|unit| drop_in::overriding(unit, host.files.get(&file.path)).is_some());
-    let runs_other = !is_overridden
+    let runs_other_binary = !is_overridden
         && fact.zip(host.files.get(&names::binary())).is_some_and(|(unit, binary)| {
             !unit.executable_sha256.is_empty() && unit.executable_sha256 != binary.recorded_sha256
         });
@@ -430,7 +430,7 @@ fn unit(
     if !fact.is_some_and(UnitFact::is_up) {
         found.push(drift(format!("unit {name} is stopped"), Step::StartUnit { node: node() }));
         found.push(pending(Step::AwaitHealthy { node: node() }));
-    } else if runs_other {
+    } else if runs_other_binary {
         found.push(drift(
             format!("{name} is not running the installed binary"),
             Step::RestartUnit { node: node() },

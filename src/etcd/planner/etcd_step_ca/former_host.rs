@@ -46,8 +46,8 @@ fn lacks_changes(host: &HostFacts, current: &HostFacts) -> bool {
     })
 }
 
-/// Accepts that copy only if no better source can exist. The view must have the facts of the new
-/// hosts.
+/// Accepts a former host's copy of the keys only if no better source can exist. The view must have
+/// the facts of the new hosts.
 pub fn refuse_former_host(view: &View, diagnostics: &mut Diagnostics) {
     let View { before: Some(before), desired, observed, known, .. } = view else { return };
     let generation = |host: &HostFacts| Generation::number_of(host.generation.as_ref(), &before.id);
@@ -57,7 +57,7 @@ pub fn refuse_former_host(view: &View, diagnostics: &mut Diagnostics) {
     if host.owner.is_none() || generation(host) >= before.generation {
         return;
     }
-    // An interrupted move or restore has left neither.
+    // An interrupted move or restore leaves neither a generation nor a backup schedule.
     let has_served = host.generation.is_some() || host.scheduled_owners.contains(&desired.owner());
     let mut staying = desired.clone();
     staying.nodes.retain(|key, _| !joining.contains(key));

@@ -54,8 +54,8 @@ pub fn wave(desired: &Desired, steps: &[Step]) -> Vec<Step> {
     let is_pending =
         |step: &Step| *step.node() == desired.active && !matches!(step, Step::ClaimCreation { .. });
     let is_ready = !steps.iter().any(is_pending);
-    let may = |step: &&Step| is_ready || !matches!(step, Step::StandBy { .. });
-    steps.iter().filter(may).cloned().collect()
+    let may_run = |step: &&Step| is_ready || !matches!(step, Step::StandBy { .. });
+    steps.iter().filter(may_run).cloned().collect()
 }
 
 /// The announced step for a standby whose host has not been observed.

@@ -4,7 +4,7 @@ use super::{desired::Desired, names};
 use crate::host::{loaded::with_recorder, rendered_file::RenderedFile};
 
 /// Binding a lower port requires a capability.
-const FIRST_FREE_PORT: u16 = 1024;
+const FIRST_UNPRIVILEGED_PORT: u16 = 1024;
 
 /// The unit with the default link. Its path is the same on every host.
 pub fn file(desired: &Desired) -> RenderedFile {
@@ -17,7 +17,7 @@ pub fn file(desired: &Desired) -> RenderedFile {
 pub fn starting(desired: &Desired, link: &str) -> RenderedFile {
     let instance = desired.instance.as_ref();
     let directory = names::directory(instance);
-    let capabilities = if desired.port < FIRST_FREE_PORT {
+    let capabilities = if desired.port < FIRST_UNPRIVILEGED_PORT {
         "AmbientCapabilities=CAP_NET_BIND_SERVICE\nCapabilityBoundingSet=CAP_NET_BIND_SERVICE"
     } else {
         "CapabilityBoundingSet="

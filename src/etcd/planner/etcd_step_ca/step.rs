@@ -50,7 +50,7 @@ pub enum Step {
 
 impl Step {
     /// The step's node, and its sentence in the plan.
-    fn about(&self) -> (&NodeKey, String) {
+    fn node_and_description(&self) -> (&NodeKey, String) {
         match self {
             Self::PrepareHost { node } => (node, format!("prepare the host of node {node}")),
             Self::InstallBinaries { node } => {
@@ -100,7 +100,7 @@ impl Step {
 
     /// The node that the step runs on.
     pub fn node(&self) -> &NodeKey {
-        self.about().0
+        self.node_and_description().0
     }
 }
 
@@ -111,7 +111,7 @@ impl fmt::Display for Step {
             Self::RestartUnit { node } if formatter.alternate() => {
                 write!(formatter, "restart step-ca on node {node}")
             }
-            _ => formatter.write_str(&self.about().1),
+            _ => formatter.write_str(&self.node_and_description().1),
         }
     }
 }

@@ -10,7 +10,7 @@ use formats::etcd::member::HOME;
 
 use crate::observation::facts::HostFacts;
 
-/// It exists until the package is purged, also after `apt remove`.
+/// This script exists until the package is purged, also after `apt remove`.
 pub const PURGE_SCRIPT: &str = "/var/lib/dpkg/info/etcd-server.postrm";
 
 /// A `data_dir` that the package does not touch.

@@ -47,7 +47,7 @@ pub(crate) fn problem(name: &str, host: &HostFacts, data: &[&str]) -> Option<Pro
     Some(problem(state, format!("Free space: {}", free.collect::<Vec<_>>().join(", "))))
 }
 
-/// Collects the problems of the observed file systems.
+/// Collects the errors for the observed file systems.
 pub(crate) fn check(
     name: &str,
     host: &HostFacts,

@@ -11,14 +11,14 @@ use crate::{
 };
 
 /// Drop-in directories that apply to all units of a type. Distributions use them.
-const FOR_ALL: [&str; 2] = ["service.d", "timer.d"];
+const TYPE_WIDE_DIRECTORIES: [&str; 2] = ["service.d", "timer.d"];
 
 /// An operator's drop-ins that are specific to this unit.
 pub(crate) fn own(unit: &UnitFact) -> Vec<&str> {
     let directory = |path: &str| path.rsplit('/').nth(1).unwrap_or_default().to_owned();
     let paths = unit.drop_ins.iter().map(String::as_str);
     let paths = paths.filter(|path| !path.ends_with(formats::etcd::member::DRAIN_DROP_IN));
-    paths.filter(|path| !FOR_ALL.contains(&directory(path).as_str())).collect()
+    paths.filter(|path| !TYPE_WIDE_DIRECTORIES.contains(&directory(path).as_str())).collect()
 }
 
 /// The drop-ins that override a service's command or user. Returns `None` if there are none, or if
@@ -37,7 +37,7 @@ pub(crate) fn overriding<'a>(unit: &'a UnitFact, file: Option<&FileFact>) -> Opt
 }
 
 /// A suffix for a sentence about an unhealthy service, naming the drop-ins that may be the cause.
-pub(crate) fn because(unit: Option<&UnitFact>) -> String {
+pub(crate) fn cause_suffix(unit: Option<&UnitFact>) -> String {
     let drop_ins = unit.map(own).unwrap_or_default();
     if drop_ins.is_empty() {
         return String::new();

@@ -33,7 +33,7 @@ pub enum Item {
         target: String,
         /// Whether it is a convenience link that several resources share. An unmanaged link at that
         /// path is left alone.
-        is_courtesy: bool,
+        is_convenience: bool,
     },
     /// Sets the ownership and mode of a managed file without changing its content.
     Owned {

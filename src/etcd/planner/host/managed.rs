@@ -42,7 +42,8 @@ impl<'a> Managed<'a> {
         }
     }
 
-    /// The same for a path that the host may lack or have had before, if the provider created it.
+    /// Like [`Self::drift`], for a path that the host may lack or have had before, if the provider
+    /// created it.
     pub(crate) fn drift_if_created(self, host: &HostFacts) -> Option<String> {
         let fact = host.files.get(self.path).filter(|fact| fact.kind != FileKind::Link);
         if fact.is_some_and(|fact| fact.is_created) {

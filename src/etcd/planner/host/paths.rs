@@ -31,7 +31,7 @@ pub(crate) fn check(
     attribute: AttributeName,
     path: &str,
     who: &str,
-    near: &str,
+    example_path: &str,
     diagnostics: &mut Diagnostics,
 ) -> bool {
     if !is_plain(path) {
@@ -48,7 +48,7 @@ pub(crate) fn check(
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     };
     if let Some(place) = UNUSABLE.iter().find(is_below) {
-        let detail = format!("{who} cannot use {place}. Choose a path such as {near}.");
+        let detail = format!("{who} cannot use {place}. Choose a path such as {example_path}.");
         diagnostics.error(attribute, "Unusable directory", detail);
         return false;
     }

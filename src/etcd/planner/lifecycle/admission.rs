@@ -15,7 +15,7 @@ use crate::{
 /// The oldest supported systemd version.
 pub(crate) const OLDEST_SYSTEMD: u32 = 239;
 
-/// Collects the problems that prevent a creation. An unreachable host is only a warning.
+/// Collects the errors that prevent a creation. An unreachable host is only a warning.
 pub(crate) fn admit<D: OnHosts>(view: &View<D>, diagnostics: &mut Diagnostics) {
     let desired = &view.desired;
     let mut unreachable = Vec::new();

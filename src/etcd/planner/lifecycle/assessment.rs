@@ -1,9 +1,9 @@
-//! The plan of a creation or an update: its steps, consent, problems and unknown values.
+//! The plan of a creation or an update: its steps, consent, diagnostics and unknown values.
 //!
-//! A plan needs facts that no refresh has, but the planner does no I/O. So [`Update::mode`]
-//! returns what to observe, the provider adds its observations to the view in it, and
-//! [`Update::assess`] decides. For example, a change that adds node 4 takes [`UpdateMode::InPlace`],
-//! the provider probes that host, and the assessment announces the steps that join it.
+//! A plan needs facts that no refresh has, but the planner does no I/O. So [`Update::mode`] returns
+//! what to observe, the provider adds its observations to the view in it, and [`Update::assess`]
+//! decides. For example, a change that adds node 4 takes [`UpdateMode::InPlace`], the provider
+//! probes that host, and the assessment announces the steps that join it.
 
 use model::{Attr, AttributeName, Diagnostic, Diagnostics, Path};
 use planning::text::sentence;
@@ -14,7 +14,7 @@ use crate::{
     lifecycle::{
         check::Stage,
         diagnosis::READY,
-        identity::{consent_if_rebuilt, name_unknown},
+        identity::{add_unknown_values_to_cause, consent_if_rebuilt},
         machines::Machines,
         on_hosts::{OnHosts, OnHostsExt as _, View, check_departures, departures, titled},
         read_only, timer_helper,
@@ -27,7 +27,7 @@ use crate::{
 pub struct Update<D: OnHosts> {
     /// The shared attributes in the state.
     pub prior: Common,
-    /// The same in the configuration.
+    /// The shared attributes in the configuration.
     pub configured: Common,
     /// The configuration of the last apply, corrected for `machines`.
     pub before: Option<D>,
@@ -35,7 +35,7 @@ pub struct Update<D: OnHosts> {
     pub desired: Result<D, Vec<AttributeName>>,
     /// The facts of the refresh.
     pub refreshed: Observed,
-    /// What the nodes' new settings lead to.
+    /// The machines that the nodes' new settings lead to.
     pub machines: Machines,
     /// Whether a setting changes that affects no host, such as `deletion_protection`.
     pub stores_settings: bool,
@@ -66,14 +66,14 @@ pub struct Creation<D: OnHosts> {
 pub struct Assessment {
     /// The new `change_plan`; `None` if there is nothing to do.
     pub steps: Option<Vec<String>>,
-    /// The reports of the change that these steps follow. A creation follows none.
-    follows: Reports,
+    /// The reports in the prior state. They are empty for a creation.
+    prior_reports: Reports,
     /// The disruptions that the apply may cause.
     pub consent: Consent,
     /// The errors and warnings.
     pub diagnostics: Diagnostics,
     /// Whether the apply may take more steps, so that `change_plan` is known only after it.
-    pub are_steps_open: bool,
+    pub are_steps_unknown: bool,
     /// Whether `status` is known only after the apply.
     pub is_status_unknown: bool,
 }
@@ -85,10 +85,10 @@ impl Assessment {
 
     /// Sets the planned `change_plan` and `status`.
     pub fn report(&self, planned: &mut Reports) {
-        if self.are_steps_open {
+        if self.are_steps_unknown {
             planned.change_plan = Attr::unknown();
         } else if let Some(steps) = &self.steps {
-            planned.announce(&self.follows, steps.clone());
+            planned.announce(&self.prior_reports, steps.clone());
         }
         if self.is_status_unknown {
             planned.status = Attr::unknown();
@@ -102,7 +102,7 @@ impl<D: OnHosts> Creation<D> {
         Self { configured: desired.clone(), view: View::of(desired, Observed::default()) }
     }
 
-    /// `problems` are those of the validation and the observations.
+    /// `diagnostics` are those of the validation and the observations.
     pub fn assess(&self, mut diagnostics: Diagnostics) -> Assessment {
         diagnostics.extend(D::check(Stage::PlanCreation, &self.view));
         let steps = Some(self.configured.announce_creation(&self.view.answers));
@@ -135,7 +135,7 @@ impl<D: OnHosts> Update<D> {
     }
 
     /// `differs` is whether any attribute differs from the state, even one that affects no host.
-    /// `problems` are those of the validation and the observations.
+    /// `diagnostics` are those of the validation and the observations.
     pub fn assess(
         &self,
         mode: &UpdateMode<D>,
@@ -148,17 +148,19 @@ impl<D: OnHosts> Update<D> {
             let mut uncertain = nodes.uncertain(prior);
             uncertain.extend(self.machines.to_be_replaced());
             let refusal = before.check_machine_loss(&uncertain, &self.refreshed);
-            diagnostics.extend(name_unknown(refusal, &nodes.unknown_identities(prior)));
+            diagnostics
+                .extend(add_unknown_values_to_cause(refusal, &nodes.unknown_identities(prior)));
         }
         match mode {
             UpdateMode::Unknown(unknown) => {
                 if !diagnostics.has_errors() && !unknown.is_empty() {
-                    diagnostics.push(unannounced::<D>(&self.prior.name.or_default(), unknown));
+                    diagnostics
+                        .push(unknown_steps_warning::<D>(&self.prior.name.or_default(), unknown));
                 }
-                Assessment { are_steps_open: true, ..Assessment::without_steps(diagnostics) }
+                Assessment { are_steps_unknown: true, ..Assessment::without_steps(diagnostics) }
             }
             UpdateMode::Recreation(creation) => {
-                diagnostics.push(previous_hosts(&creation.configured));
+                diagnostics.push(previous_hosts_warning(&creation.configured));
                 creation.assess(diagnostics)
             }
             UpdateMode::InPlace(view) => self.assess_in_place(view, differs, diagnostics),
@@ -191,8 +193,8 @@ impl<D: OnHosts> Update<D> {
         steps.extend(read_only::step(&self.prior, &self.configured, has_login_drift));
 
         let what = titled::<D>(view.desired.name().as_str());
-        let are_steps_open = !self.machines.pending.is_empty();
-        if are_steps_open {
+        let are_steps_unknown = !self.machines.pending.is_empty();
+        if are_steps_unknown {
             consent.extend(consent_if_rebuilt(view, &self.machines.pending));
             list_steps(&what, &steps, &mut diagnostics);
             diagnostics.warning(
@@ -203,8 +205,8 @@ impl<D: OnHosts> Update<D> {
                  steps.",
             );
         }
-        let follows = self.prior.reports.clone();
-        let steps = Some(steps).filter(|steps| !steps.is_empty() || follows.has_drift());
+        let prior_reports = self.prior.reports.clone();
+        let steps = Some(steps).filter(|steps| !steps.is_empty() || prior_reports.has_drift());
         // The refreshed status describes the prior configuration, even if an interrupted apply
         // left no steps. An apply that reaches a host by a new route reports what it finds there.
         // A failing postcondition must wait until new settings have been stored.
@@ -212,19 +214,26 @@ impl<D: OnHosts> Update<D> {
             || view.connection_changed
             || view.has_new_machine()
             || view.before.as_ref().is_some_and(|before| before.differs_from(&view.desired))
-            || (self.stores_settings && follows.status.as_deref() != Some(READY));
-        if is_status_unknown || are_steps_open || differs {
+            || (self.stores_settings && prior_reports.status.as_deref() != Some(READY));
+        if is_status_unknown || are_steps_unknown || differs {
             for reason in forecast.blocked {
                 let summary = format!("{what}: part of the change is blocked");
                 diagnostics.warning(Path::NONE, summary, sentence(&reason));
             }
         }
-        Assessment { steps, follows, consent, diagnostics, are_steps_open, is_status_unknown }
+        Assessment {
+            steps,
+            prior_reports,
+            consent,
+            diagnostics,
+            are_steps_unknown,
+            is_status_unknown,
+        }
     }
 }
 
 /// Unknown values keep the plan from listing its steps, so disruptive steps may run unannounced.
-fn unannounced<D: OnHosts>(name: &str, unknown: &[AttributeName]) -> Diagnostic {
+fn unknown_steps_warning<D: OnHosts>(name: &str, unknown: &[AttributeName]) -> Diagnostic {
     let names = unknown.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let verb = if unknown.len() == 1 { "is" } else { "are" };
     let effect = D::POSSIBLE_EFFECT;
@@ -238,7 +247,7 @@ fn unannounced<D: OnHosts>(name: &str, unknown: &[AttributeName]) -> Diagnostic 
     )
 }
 
-fn previous_hosts<D: OnHosts>(desired: &D) -> Diagnostic {
+fn previous_hosts_warning<D: OnHosts>(desired: &D) -> Diagnostic {
     Diagnostic::warning(
         format!("{}: the previous hosts must stay off", titled::<D>(desired.name().as_str())),
         "One that returns would serve its old data to clients. Its later backups do not count, and \
@@ -291,7 +300,7 @@ mod tests {
     fn an_unchanged_resource_has_no_unknown_value() {
         let found = assessed(|_| {});
         assert_eq!((found.steps, found.diagnostics), (None, Diagnostics::new()));
-        assert!(!found.is_status_unknown && !found.are_steps_open);
+        assert!(!found.is_status_unknown && !found.are_steps_unknown);
     }
 
     #[test]
@@ -318,7 +327,7 @@ mod tests {
         let found = assessed(|update| {
             (update.prior.name, update.desired) = ("k8s".into(), Err(vec![Config::VERSION]));
         });
-        assert!(found.are_steps_open && found.is_status_unknown && found.consent.is_empty());
+        assert!(found.are_steps_unknown && found.is_status_unknown && found.consent.is_empty());
         assert_eq!(summaries(&found), ["Cluster k8s: the steps of this change are not known yet"]);
     }
 
@@ -346,7 +355,7 @@ mod tests {
     #[test]
     fn a_machine_that_is_not_there_yet_leaves_the_steps_open_and_gets_consent() {
         let found = assessed(|update| update.machines.pending = vec![key("2")]);
-        assert!(found.are_steps_open);
+        assert!(found.are_steps_unknown);
         assert_ne!(found.consent, assessed(|_| {}).consent);
         assert_eq!(summaries(&found), ["Cluster k8s: a machine may be replaced"]);
     }

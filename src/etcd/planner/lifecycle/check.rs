@@ -52,14 +52,14 @@ pub(crate) fn run<V>(checks: &[Check<V>], stage: Stage, view: &V) -> Diagnostics
     run_with(checks, stage, |find, diagnostics| find(view, diagnostics))
 }
 
-/// The same for checks that take more than a view.
+/// Like [`run`], for checks that take more than a view.
 pub(crate) fn run_with<F>(
     checks: &[Row<F>],
     stage: Stage,
     call: impl Fn(&F, &mut Diagnostics),
 ) -> Diagnostics {
-    // Plans and creations report every problem at once. Other stages stop at the first error,
-    // because on the wrong hosts every later check would fail too.
+    // Plans and creations report every error at once. Other stages stop at the first error, because
+    // on the wrong hosts every later check would fail too.
     let reports_all = matches!(
         stage,
         Stage::PlanCreation | Stage::PlanChange | Stage::PlanJoin | Stage::Creation

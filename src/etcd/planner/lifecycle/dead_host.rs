@@ -62,7 +62,7 @@ impl Reported {
     pub fn forget(
         &mut self,
         (owner, id): (&str, &str),
-        leaves_with: Option<&str>,
+        removed_with_owner: Option<&str>,
         logins: &[(&str, String)],
         as_of: AsOf,
     ) -> Option<Diagnostic> {
@@ -70,7 +70,7 @@ impl Reported {
         let mut commands = Vec::new();
         for (host, login) in logins {
             let left = self.forgotten.entry((*host).to_owned()).or_default();
-            if leaves_with.is_some_and(|other| left.contains_key(other)) {
+            if removed_with_owner.is_some_and(|other| left.contains_key(other)) {
                 continue;
             }
             left.insert(owner.to_owned(), id.to_owned());

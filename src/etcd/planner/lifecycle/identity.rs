@@ -19,7 +19,8 @@
 //!
 //! An empty machine under an unchanged `host` is `Rebuilt` if the configuration announces it with
 //! another `machine` or `host_key`. Its member is removed, and rejoins with a new ID. Without that
-//! announcement, its new SSH host key fails the plan. [`NodeChange`] has the table for the settings.
+//! announcement, its new SSH host key fails the plan. [`NodeChange`] has the table for the
+//! settings.
 //!
 //! Core replaces machines before it updates the resources on them. So if `host` or `machine` is
 //! known only after apply, the plan assumes that the machine will be destroyed. It is refused if a
@@ -147,8 +148,12 @@ impl NodeChange<'_> {
     }
 }
 
-/// Adds to the refusal of a run that may replace machines which `unknown` values have caused it.
-pub fn name_unknown(mut diagnostics: Diagnostics, unknown: &[String]) -> Diagnostics {
+/// Extends the refusal of a run that may replace machines with the `unknown` values that have
+/// caused it.
+pub fn add_unknown_values_to_cause(
+    mut diagnostics: Diagnostics,
+    unknown: &[String],
+) -> Diagnostics {
     if unknown.is_empty() {
         return diagnostics;
     }

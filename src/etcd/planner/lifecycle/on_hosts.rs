@@ -139,7 +139,8 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     /// [`problems::diagnose`]: crate::lifecycle::problems::diagnose
     fn diagnose(&self, observed: &Observed) -> Diagnosis;
 
-    /// What an earlier release did not write on this host, and the repair of its helper does.
+    /// A file that an earlier release did not write in this form on this host. The repair of the
+    /// helper writes it.
     fn upgraded_file(&self, _key: &NodeKey, _host: &HostFacts) -> Option<RenderedFile> {
         None
     }
@@ -148,7 +149,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     fn is_same(&self, now: &Observed, before: &Observed) -> bool;
 
     /// The owner whose `etcd-node leave --forgotten` also removes this resource.
-    fn leaves_with(&self) -> Option<String> {
+    fn removed_with_owner(&self) -> Option<String> {
         None
     }
 }
@@ -170,7 +171,7 @@ pub trait OnHostsExt: OnHosts {
         self.diagnose(observed).status
     }
 
-    /// The plan's view of some of its problems.
+    /// Converts problems to the plan's warnings. A problem without a detail is omitted.
     fn warnings(&self, problems: impl IntoIterator<Item = Problem>) -> Diagnostics {
         let subject = titled::<Self>(self.name().as_str());
         Diagnostics(problems.into_iter().filter_map(|problem| problem.warning(&subject)).collect())
@@ -244,7 +245,7 @@ pub struct View<D: OnHosts> {
     pub known: Observed,
     /// The nodes that were observed on a new host.
     pub joining: BTreeSet<NodeKey>,
-    /// Whether the host of such a node may be one that leaves under another key or name.
+    /// Whether the host of a joining node may be one that leaves under another key or name.
     pub rejoins: bool,
     /// Whether the connection settings of any host have changed.
     pub connection_changed: bool,
@@ -424,8 +425,8 @@ pub(crate) fn check_departures<D: OnHosts>(view: &View<D>) -> Diagnostics {
 
 /// The labels of the nodes whose hosts still have the resource.
 pub(crate) fn survivors<D: OnHosts>(before: &D, observed: &Observed) -> Vec<String> {
-    let has_it = |key: &&NodeKey| observed.host(key).is_some_and(|host| before.is_on(host));
-    before.nodes().keys().filter(has_it).map(|key| before.label(key)).collect()
+    let has_resource = |key: &&NodeKey| observed.host(key).is_some_and(|host| before.is_on(host));
+    before.nodes().keys().filter(has_resource).map(|key| before.label(key)).collect()
 }
 
 /// Refuses to create a resource again while a host that was declared lost has it.
@@ -496,8 +497,8 @@ pub struct Forecast {
     pub blocked: Vec<String>,
     /// The errors and warnings about these steps.
     pub diagnostics: Diagnostics,
-    /// The attribute, summary and detail of the error with which the apply will fail. The plan only
-    /// warns, because a destroy also starts with a plan.
+    /// The error with which the apply will fail. The plan only warns, because a destroy also starts
+    /// with a plan.
     pub refusal: Option<Diagnostic>,
 }
 

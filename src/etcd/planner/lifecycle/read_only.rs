@@ -53,7 +53,8 @@ pub fn items(owner: &str, files: Vec<RenderedFile>) -> Vec<Item> {
 }
 
 impl LoginFiles {
-    /// Removes them from the host's other facts. An apply writes them after its last observation.
+    /// Moves the login's files out of the host's other facts, because an apply writes them after
+    /// its last observation.
     pub fn take(host: &mut HostFacts, owner: &str) -> Self {
         let mut found = Self::default();
         for path in paths(owner) {
@@ -67,7 +68,7 @@ impl LoginFiles {
         found
     }
 
-    /// Adds a fault if they are intact, but from another configuration or provider version.
+    /// Adds a fault if the files are intact, but from another configuration or provider version.
     pub fn compare(&mut self, files: &[RenderedFile]) {
         let expected: Vec<_> = files.iter().map(|file| sha256(file.content.as_bytes())).collect();
         if self.is_current() && self.digests != expected {
@@ -108,8 +109,8 @@ pub(super) fn step(prior: &Common, configured: &Common, has_drift: bool) -> Opti
     })
 }
 
-/// What replaces every other problem of a resource if a host that answers has not reported it.
-/// Partial facts would make that host look dead.
+/// The problem that replaces all others of a resource if a reachable host has not reported that
+/// resource. Partial facts would make that host look dead.
 pub fn unknown<'a>(
     unreported: &BTreeMap<NodeKey, String>,
     host: impl Fn(&NodeKey) -> &'a str,

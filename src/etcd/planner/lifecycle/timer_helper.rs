@@ -31,12 +31,13 @@ pub struct Repair {
 impl Repair {
     /// An unreachable host is repaired when it is back.
     pub fn all<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<Self> {
-        let on =
-            |key| Self::on(desired, key, observed.host(key).filter(|host| host.owner.is_some())?);
-        observed.hosts.keys().filter_map(on).collect()
+        let for_node = |key| {
+            Self::for_host(desired, key, observed.host(key).filter(|host| host.owner.is_some())?)
+        };
+        observed.hosts.keys().filter_map(for_node).collect()
     }
 
-    fn on<D: OnHosts>(desired: &D, key: &NodeKey, host: &HostFacts) -> Option<Self> {
+    fn for_host<D: OnHosts>(desired: &D, key: &NodeKey, host: &HostFacts) -> Option<Self> {
         let file =
             if host.installation.is_some() { desired.upgraded_file(key, host) } else { None };
         let mut reasons = Vec::new();
@@ -62,7 +63,7 @@ impl Repair {
             .collect()
     }
 
-    /// Updates the facts once it is done.
+    /// Updates the facts after the repair.
     pub fn note(self, observed: &mut Observed) {
         let Some(Fact::Known(host)) = observed.hosts.get_mut(&self.node) else { return };
         host.other_timer_helper.clear();

@@ -23,18 +23,20 @@ pub(crate) fn is_same(
         && now.iter().zip(before).all(|((key, now), (other, before))| {
             key == other
                 && match (now, before) {
-                    (Fact::Known(now), Fact::Known(before)) => steady(now) == steady(before),
+                    (Fact::Known(now), Fact::Known(before)) => {
+                        without_volatile_values(now) == without_volatile_values(before)
+                    }
                     (now, before) => now == before,
                 }
         })
 }
 
-fn steady(host: &HostFacts) -> HostFacts {
+fn without_volatile_values(host: &HostFacts) -> HostFacts {
     // Fresh facts are compared with stored ones, so drop whatever is not stored.
     let stored = serde_json::to_vec(host).expect("facts serialize to JSON");
     let mut host: HostFacts = serde_json::from_slice(&stored).expect("stored facts can be loaded");
     host.now_ms = 0;
-    // It matters only if the state is behind, which a refresh checks separately.
+    // The generation matters only if the state is behind, which a refresh checks separately.
     host.generation = None;
     // An apply writes after its last observation. Only the advice about copies needs this.
     if host.copies.is_none() {
@@ -58,7 +60,7 @@ fn steady(host: &HostFacts) -> HostFacts {
     let triggered: Vec<String> = timers.map(|stem| format!("{stem}.service")).collect();
     for (name, unit) in &mut host.units {
         if triggered.contains(name) {
-            forget_run(unit);
+            reset_triggered_service(unit);
         }
         unit.active_since_ms = unit.active_since_ms.min(1);
     }
@@ -82,7 +84,7 @@ fn steady(host: &HostFacts) -> HostFacts {
 
 /// Resets a service that a timer starts to its state between two runs. Each refresh warns about a
 /// failed run from fresh facts.
-fn forget_run(service: &mut UnitFact) {
+fn reset_triggered_service(service: &mut UnitFact) {
     service.active_state = ActiveState::Inactive;
     service.active_since_ms = 0;
     service.executable_sha256.clear();

@@ -16,14 +16,15 @@ pub struct Definition {
 /// Where a script finds a problem. The first three are attributes of the resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
-    /// Only for what an apply can repair, or refuses with a way out.
+    /// The `drift` attribute. It lists only what an apply can repair, or refuses with a remedy.
     Drift,
-    /// Users have it in postconditions, so a new kind here could block a repair.
+    /// The `status` attribute. Users check it in postconditions, so a new kind here could block a
+    /// repair.
     Status,
     Problems,
-    /// `status` and `doctor`. A plan fails instead, or knows better.
+    /// The `status` and `doctor` commands. A plan fails instead, or has more information.
     Commands,
-    /// It is advice, or takes too long to observe in a plan.
+    /// Only `doctor`. The problem is advice, or takes too long to observe in a plan.
     Doctor,
 }
 
@@ -32,7 +33,7 @@ pub enum Place {
 pub enum Alert {
     /// The names of the alerting rules.
     Rules(&'static [&'static str]),
-    /// The reason.
+    /// The reason why no rule exists.
     NoRule(&'static str),
 }
 

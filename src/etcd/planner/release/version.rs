@@ -26,7 +26,7 @@ pub struct Line {
     pub advisories: &'static str,
     /// The minimum patch release that all members must run before an upgrade to the next line
     /// (etcd, "Upgrade guides").
-    pub leaves: u64,
+    pub min_patch_for_upgrade: u64,
 }
 
 impl Line {
@@ -44,7 +44,7 @@ pub const LINES: [Line; 3] = [
         floor: 33,
         advisories: "CVE-2026-33413 and CVE-2026-33343 (authentication bypass, fixed in 3.5.28), \
                      GHSA-xg4h-6gfc-h4m8 and GHSA-6vch-q96h-7gc3 (fixed in 3.5.33)",
-        leaves: 32,
+        min_patch_for_upgrade: 32,
     },
     Line {
         minor: 6,
@@ -52,14 +52,14 @@ pub const LINES: [Line; 3] = [
         floor: 14,
         advisories: "CVE-2026-33413 and CVE-2026-33343 (authentication bypass, fixed in 3.6.9), \
                      GHSA-xg4h-6gfc-h4m8 and GHSA-6vch-q96h-7gc3 (fixed in 3.6.14)",
-        leaves: 11,
+        min_patch_for_upgrade: 11,
     },
     Line {
         minor: 7,
         newest: 3,
         floor: 1,
         advisories: "GHSA-xg4h-6gfc-h4m8 and GHSA-6vch-q96h-7gc3 (fixed in 3.7.1)",
-        leaves: 0,
+        min_patch_for_upgrade: 0,
     },
 ];
 

@@ -119,7 +119,7 @@ fn diagnosis_prints_the_commands_of_the_given_cli() {
     let checks = [("members", None), ("backups", Some("the listing failed".to_owned()))]
         .map(|(subject, obstacle)| Check { subject: subject.to_owned(), obstacle });
     let findings =
-        Diagnosis { problems: findings.into(), checks: checks.into(), recoveries: Vec::new() };
+        DoctorReport { problems: findings.into(), checks: checks.into(), recoveries: Vec::new() };
     expect![[r#"
         critical  quorum is lost
                     See docs/guides/when-hosts-die.md#quorum-is-lost
@@ -138,7 +138,7 @@ fn diagnosis_prints_the_commands_of_the_given_cli() {
     "#]]
     .assert_eq(&diagnosis("k8s", &findings, "terraform", &ssh, Style::Plain));
     assert!(
-        diagnosis("k8s", &Diagnosis::default(), "tofu", &ssh, Style::Plain)
+        diagnosis("k8s", &DoctorReport::default(), "tofu", &ssh, Style::Plain)
             .starts_with("No problems found")
     );
 }

@@ -66,7 +66,7 @@ pub(super) fn check(config: &Config) -> Diagnostics {
     }
     let Config { cluster, issuer, talos, .. } = config;
     diagnostics.extend(talos::check(talos));
-    // With a second source, that is the error.
+    // If `cluster` or `issuer` is set as well, only that conflict is reported.
     if cluster.is_null() && issuer.is_null() {
         diagnostics.extend(config.check_talos());
     }
@@ -127,7 +127,7 @@ pub(super) fn check_write_only(config: &Config) -> Diagnostics {
     }
     let missing = secrets::missing_for_creation(config).require();
     let is_complete = missing.is_ok();
-    // No apply could succeed.
+    // Without `secrets_version`, no apply could supply the missing secrets.
     if let Err(error) = missing
         && config.secrets_version.is_null()
     {
@@ -256,7 +256,7 @@ pub(super) fn read(config: &Config, diagnostics: &mut Diagnostics) -> Read<Desir
             Cluster::of_ca(&ca.issuer, keys)
         }
         None if cluster.is_null() => {
-            // `check` reports its problems.
+            // `check` reports the errors in the `talos` block.
             let source = config.talos.known().and_then(|talos| talos.read(&mut Diagnostics::new()));
             let keys = nodes.entries.keys().filter_map(|key| NodeKey::parse(key).ok());
             source.map(|source| Cluster::of_talos(source, keys))

@@ -39,11 +39,12 @@ pub(super) async fn item(
     compare(job, key, update, &given).await?;
 
     let mut kept = update.kept.clone();
-    // It is no secret, so it needs no new version.
+    // `no_proxy` is not a secret, so changing it needs no new version.
     if given.inventory().contains_key(&SecretName::NoProxy) {
         kept.remove(&SecretName::NoProxy);
     }
-    // Under the same version, a further URL is one that has been withdrawn.
+    // Under the same version, a ping URL that the host lacks has been withdrawn, so none is
+    // written.
     if kept.iter().any(SecretName::is_ping_url) {
         given.success_url = None;
         given.failure_url = None;
@@ -89,20 +90,21 @@ async fn compare(
         schedule: job.desired.name.to_string(),
         digests: digests.into_iter().map(|(name, digest)| (name.to_string(), digest)).collect(),
     };
-    let mut witnesses: Vec<(&Hosts, &NodeKey)> =
-        update.witnesses.iter().map(|witness| (&job.target.hosts, witness)).collect();
+    let mut reference_nodes: Vec<(&Hosts, &NodeKey)> =
+        update.reference_nodes.iter().map(|reference| (&job.target.hosts, reference)).collect();
     // When a single node moves, only its previous host has the secrets.
     if let Some(hosts) = job.leaving
-        && witnesses.is_empty()
+        && reference_nodes.is_empty()
     {
         let has_secrets = |key: &&NodeKey| {
             job.view.known.host(key).is_some_and(|host| intact(job.desired, host).is_some())
         };
-        witnesses.extend(hosts.keys().filter(has_secrets).map(|witness| (hosts, witness)));
+        reference_nodes
+            .extend(hosts.keys().filter(has_secrets).map(|reference| (hosts, reference)));
     }
     let label = job.desired.label(key);
     if let Some(other) = update.unreachable.first()
-        && witnesses.is_empty()
+        && reference_nodes.is_empty()
         && update.writes_passphrase()
     {
         let cause = format!(
@@ -113,9 +115,9 @@ async fn compare(
                     replace it, and apply again.";
         return Err(HostError::refused(cause, hint));
     }
-    for (hosts, witness) in witnesses {
+    for (hosts, reference) in reference_nodes {
         let request = request.clone();
-        let compared = hosts.call(witness, "CompareSecrets", rpc!(compare_secrets, request));
+        let compared = hosts.call(reference, "CompareSecrets", rpc!(compare_secrets, request));
         let mut different = compared.await?.different;
         if !different.is_empty() {
             different.sort();
@@ -123,7 +125,7 @@ async fn compare(
                 "the value of {} in this run is not the one that {} has under the same \
                  secrets_version, so it was not written to {label}",
                 host::sanitize(&different.join(" and ")),
-                hosts.target(witness).host
+                hosts.target(reference).host
             );
             let hint = "Apply again with the current secrets. If these are the right ones, \
                         increase secrets_version, which writes them to all hosts.";

@@ -22,7 +22,7 @@ use crate::{
     backup::talos,
     etcd_backup_schedule::EtcdBackupSchedule,
     on_hosts::Job,
-    remote::requests::{self, control, control_within, ensure, writing},
+    remote::requests::{self, control, control_within, ensure, ensure_request},
 };
 
 /// How long to wait for a backup. A longer backup keeps running, and the next refresh reports its
@@ -41,7 +41,8 @@ pub(super) async fn install(
     let owner = desired.owner();
     let mut items = requests::items(installed(desired, key));
     items.push(secrets::item(job, key, update).await?);
-    let request = EnsureRequest { items, ..writing(desired, Vec::new(), Some(manifest.to_json())) };
+    let request =
+        EnsureRequest { items, ..ensure_request(desired, Vec::new(), Some(manifest.to_json())) };
     ensure(hosts, key, request).await?;
 
     // A running timer picks up a new calendar expression only when it is restarted.
@@ -64,7 +65,7 @@ pub(super) async fn record_verification(
     key: &NodeKey,
 ) -> Result<Ensure, HostError> {
     let manifest = Manifest::of(job.desired, key).to_json();
-    ensure(&job.target.hosts, key, writing(job.desired, Vec::new(), Some(manifest))).await
+    ensure(&job.target.hosts, key, ensure_request(job.desired, Vec::new(), Some(manifest))).await
 }
 
 /// Signs a certificate for the Talos API. Its key stays on the host.

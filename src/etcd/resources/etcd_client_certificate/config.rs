@@ -28,7 +28,7 @@ pub(super) fn reserve_paths(context: &Context, planned: &Config) -> Diagnostics 
         for node in planned.common.nodes.values() {
             // The same address can lead to different machines.
             let route = format!("{} {:?} {:?}", node.host, node.port, node.ssh_profile);
-            if !context.names.take(When::Planned, path, [route.as_str()]) {
+            if !context.names.reserve(When::Planned, path, [route.as_str()]) {
                 let error = Diagnostic::error(
                     format!("Two certificates use {path} on {}", node.host),
                     "Another new etcd_client_certificate in this configuration has the same path \
@@ -42,7 +42,7 @@ pub(super) fn reserve_paths(context: &Context, planned: &Config) -> Diagnostics 
             }
         }
     }
-    // The hint covers all of them.
+    // Only the first conflict is reported, because its hint covers all of them.
     let first = conflicts.into_iter().next();
     first.map_or_else(Diagnostics::new, Diagnostics::from)
 }

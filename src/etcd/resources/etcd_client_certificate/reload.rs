@@ -46,8 +46,8 @@ async fn observe(job: &Job<'_>, key: &NodeKey, unit: &str) -> Result<UnitFact, H
     }
 }
 
-/// Such a call is repeated here. A retry of the whole step would skip a unit that its reload has
-/// broken.
+/// A call that fails transiently is repeated within the step. A retry of the whole step would skip
+/// a unit that its reload has broken.
 fn is_transient(job: &Job<'_>, error: &HostError) -> bool {
     job.target.hosts.retry(error) == Retry::Transient
 }
@@ -57,7 +57,7 @@ fn is_running(unit: &UnitFact) -> bool {
 }
 
 /// Whether the application still runs after the reload, without having crashed in between.
-async fn survives(job: &Job<'_>, key: &NodeKey, unit: &str) -> Result<bool, HostError> {
+async fn reload_and_check(job: &Job<'_>, key: &NodeKey, unit: &str) -> Result<bool, HostError> {
     let service = format!("{}.service", reload_stem(job.desired));
     match control(job, key, &service, Verb::Start).await {
         Err(error) if error.failed_with(Kind::UnitFailed) => return Ok(false),
@@ -80,7 +80,7 @@ pub(super) async fn run(
 ) -> Result<Ensure, HostError> {
     let before = observe(job, key, unit).await?;
     let has_failed = if is_running(&before) {
-        !survives(job, key, unit).await?
+        !reload_and_check(job, key, unit).await?
     } else {
         is_resumed && ActiveState::parse(&before.active_state) != ActiveState::Inactive
     };

@@ -39,7 +39,8 @@ pub(super) async fn install(
         record: desired.record.clone(),
     };
     let owner = desired.owner();
-    let request = requests::writing(desired, installed(desired, &root), Some(manifest.to_json()));
+    let request =
+        requests::ensure_request(desired, installed(desired, &root), Some(manifest.to_json()));
     if precedes_reload {
         reload::defer(job, key).await?;
     }

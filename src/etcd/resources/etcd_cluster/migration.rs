@@ -36,7 +36,7 @@ pub(super) async fn query(target: &Target<Desired>, stage: Stage, view: &mut Vie
 /// Records for the other resources of this run that it removes the old members.
 pub(super) fn note_cutover(context: &Context, desired: &Desired) {
     if desired.change.is_cutover {
-        context.names.take(When::Planned, &marker_name(&desired.id), [""]);
+        context.names.reserve(When::Planned, &marker_name(&desired.id), [""]);
     }
 }
 

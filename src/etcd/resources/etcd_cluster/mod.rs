@@ -180,7 +180,9 @@ impl ResourceType for EtcdCluster {
 
     fn request(desired: &Desired, key: &NodeKey, stage: Stage) -> ObserveRequest {
         match stage {
-            Stage::PlanCreation | Stage::Creation | Stage::PlanJoin => observe::first(desired, key),
+            Stage::PlanCreation | Stage::Creation | Stage::PlanJoin => {
+                observe::before_creation(desired, key)
+            }
             Stage::Departure => observe::drain(desired, key),
             _ => observe::request(desired, key),
         }

@@ -69,7 +69,8 @@ pub(super) async fn query(
             }
             Question::PortProbes => {
                 let mut places =
-                    probe_reachable_hosts(target, |key| observe::places(desired, key)).await;
+                    probe_reachable_hosts(target, |key| observe::ports_and_names(desired, key))
+                        .await;
                 peer_probe::add(hosts, desired, &mut places.hosts).await;
                 view.answers.port_probes = Some(places);
             }

@@ -9,7 +9,7 @@ pub(super) fn note(context: &Context, config: &Config) {
     if let Some(name) = config.common.name.known()
         && !config.restore.is_null()
     {
-        context.names.take(When::Planned, &marker_name(name), [""]);
+        context.names.reserve(When::Planned, &marker_name(name), [""]);
     }
 }
 
@@ -20,7 +20,7 @@ pub(crate) fn is_restored(context: &Context, cluster: &ClusterHandle) -> bool {
 
 /// Notes that the plan has warned that the saved users and roles of this cluster are unusable.
 pub(super) fn note_lost_rules(context: &Context, name: &Name) {
-    context.names.take(When::Planned, &format!("lost rules {name}"), [""]);
+    context.names.reserve(When::Planned, &format!("lost rules {name}"), [""]);
 }
 
 pub(super) fn are_lost_rules_announced(context: &Context, name: &Name) -> bool {

@@ -12,7 +12,7 @@ pub(super) fn note(context: &Context, planned: &Config) {
         && planned.join_endpoints.is_null()
         && matches!(planned.take_over, Attr::Null | Attr::Known(false))
     {
-        context.names.take(When::Planned, &marker_name(name), [""]);
+        context.names.reserve(When::Planned, &marker_name(name), [""]);
     }
 }
 

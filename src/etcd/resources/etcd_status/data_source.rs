@@ -105,8 +105,8 @@ fn number(number: impl TryInto<i64>) -> Attr<i64> {
 }
 
 fn sentences(problems: &[Problem]) -> List<String> {
-    let shown = |problem: &Problem| host::sanitize(&problem.sentence);
-    problems.iter().map(shown).collect()
+    let sanitized = |problem: &Problem| host::sanitize(&problem.sentence);
+    problems.iter().map(sanitized).collect()
 }
 
 impl ClusterStatus {

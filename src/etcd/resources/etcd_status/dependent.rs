@@ -53,12 +53,12 @@ pub(super) async fn users(
     cluster: &etcd_cluster::Desired,
     configured: Option<&etcd_rbac::Desired>,
 ) -> Option<Dependent> {
-    let is = |state| {
+    let any_member_has = |state| {
         let mut members = observed.hosts.values().filter_map(|host| host.known()?.etcd.as_ref());
         members.any(|etcd| etcd.authentication == state)
     };
-    if configured.is_none() && !is(Authentication::Disabled) {
-        return is(Authentication::Enabled).then(|| Dependent::users(None, None));
+    if configured.is_none() && !any_member_has(Authentication::Disabled) {
+        return any_member_has(Authentication::Enabled).then(|| Dependent::users(None, None));
     }
     let calls = cluster.nodes.keys().filter(|key| observed.is_healthy(key)).map(|key| {
         let request =

@@ -13,7 +13,7 @@ use planner::{
     etcd_backup_schedule::{self, ca_subject},
     etcd_cluster::{ClusterState, copies::are_needed},
     etcd_status::{
-        Authority, Cluster, Dependent, Diagnosis, Fleet, Problem, ProblemKind, TalosCluster,
+        Authority, Cluster, Dependent, DoctorReport, Fleet, Problem, ProblemKind, TalosCluster,
         Timestamp, advise, diagnose,
     },
     lifecycle::read_only,
@@ -41,7 +41,7 @@ const LOG_LINES: u32 = 100;
 /// The result of observing a [`Scope`].
 pub(crate) struct Survey {
     resources: Vec<(Resource, Observed)>,
-    /// Each with the ID of its cluster.
+    /// Each dependent is paired with the ID of its cluster.
     dependents: Vec<(String, Dependent)>,
     unreachable_hosts: Vec<Problem>,
     /// The only problem of each resource that the read-only login has not observed, by its index.
@@ -63,7 +63,7 @@ impl Survey {
         let mut resources = scope.resources.clone();
         if scope.is_stale {
             for resource in &mut resources {
-                follow_record(resource, &ledgers);
+                use_recorded_settings(resource, &ledgers);
             }
         }
         resources.extend(additional_resources(scope, &ledgers));
@@ -140,7 +140,7 @@ impl Survey {
             .with_talos(talos.into_values().collect())
     }
 
-    /// By their IDs.
+    /// The Talos clusters, keyed by ID.
     fn talos_clusters(&self) -> BTreeMap<&String, TalosCluster> {
         let sources = self.resources.iter().filter_map(|(resource, _)| match &resource.desired {
             Desired::Schedule(one) if one.cluster.talos.is_some() => Some(&one.cluster),
@@ -151,8 +151,9 @@ impl Survey {
             .collect()
     }
 
-    /// The findings of all clusters with this name, or `None` if there is no such cluster.
-    pub(crate) async fn diagnose(&self, access: &HostAccess, name: &str) -> Option<Diagnosis> {
+    /// The report of `doctor` for all clusters with this name, or `None` if there is no such
+    /// cluster.
+    pub(crate) async fn diagnose(&self, access: &HostAccess, name: &str) -> Option<DoctorReport> {
         let talos = self.talos_clusters().into_values().find(|cluster| cluster.name == name);
         let mut all = talos.map(TalosCluster::diagnose);
         for cluster @ (resource, observed) in &self.resources {
@@ -167,7 +168,7 @@ impl Survey {
                 });
                 let dependents = self.dependents(&desired.id);
                 let found = diagnose(desired, observed, &dependents, ca.as_ref());
-                let all = all.get_or_insert_with(Diagnosis::default);
+                let all = all.get_or_insert_with(DoctorReport::default);
                 all.problems.extend(found.problems);
                 all.checks.extend(found.checks);
                 if are_needed(&ClusterState::new(desired, observed)) {
@@ -246,7 +247,7 @@ fn hidden_owners(scope: &Scope, ledgers: &HostResults) -> Vec<Problem> {
 }
 
 /// Takes a resource's settings from its hosts, once they all record the same ones.
-fn follow_record(resource: &mut Resource, ledgers: &HostResults) {
+fn use_recorded_settings(resource: &mut Resource, ledgers: &HostResults) {
     let (name, id) = resource.identity();
     let owners = ledgers.values().flatten().flat_map(|host| &host.owners);
     let mut records =

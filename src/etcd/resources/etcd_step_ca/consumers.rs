@@ -17,11 +17,10 @@ use crate::{
 pub(super) async fn check(context: &Arc<Context>, target: &Target<Desired>) -> Diagnostics {
     let (consumers, _) = registered(target).await;
     let ids = consumers.iter().map(|consumer| consumer.id.clone());
-    let stay = context.in_state.stay(&target.desired.id, ids.collect());
-    let stay = stay.await;
+    let remaining = context.in_state.remaining(&target.desired.id, ids.collect()).await;
     let mut served = Vec::new();
     for consumer in consumers {
-        if stay.contains(&consumer.id)
+        if remaining.contains(&consumer.id)
             && !is_abandoned(context, &consumer).await
             && !has_left(context, &consumer).await
         {
@@ -31,7 +30,7 @@ pub(super) async fn check(context: &Arc<Context>, target: &Target<Desired>) -> D
     if served.is_empty() {
         return Diagnostics::new();
     }
-    still_serves(&target.desired, &served).into()
+    still_in_use_error(&target.desired, &served).into()
 }
 
 /// Removes the remains of failed creations that used the CA. Fails if real consumers remain.
@@ -54,7 +53,7 @@ pub(super) async fn release(
     if served.is_empty() {
         return Ok(diagnostics);
     }
-    diagnostics.push(still_serves(&target.desired, &served));
+    diagnostics.push(still_in_use_error(&target.desired, &served));
     Err(diagnostics)
 }
 
@@ -87,7 +86,7 @@ async fn registered(target: &Target<Desired>) -> (Vec<Consumer>, bool) {
     (consumers, is_complete)
 }
 
-fn still_serves(desired: &Desired, served: &[String]) -> Diagnostic {
+fn still_in_use_error(desired: &Desired, served: &[String]) -> Diagnostic {
     Diagnostic::error(
         format!("CA {} still serves {}", desired.name, served.join(", ")),
         "Without the CA, their certificates cannot be renewed, and they stop working when the \

@@ -35,7 +35,7 @@ use crate::{
         binaries,
         facts::{self, Facts},
         hosts::Hosts,
-        requests::{self, control, ensure, ensured, writing},
+        requests::{self, control, ensure, ensure_request, ensured},
     },
 };
 
@@ -55,8 +55,8 @@ struct CaWork<'a> {
     /// Standbys that were unreachable when the change began. They are skipped without another
     /// attempt, because each attempt takes seconds to time out.
     unreachable: BTreeSet<NodeKey>,
-    last: Mutex<Observed>,
-    waiting: Mutex<Option<Instant>>,
+    last_observed: Mutex<Observed>,
+    waiting_since: Mutex<Option<Instant>>,
 }
 
 /// Runs the CA's steps until none is left.
@@ -66,12 +66,12 @@ pub(super) async fn run(job: Job<'_, EtcdStepCa>, limits: Limits) -> RunResult {
         hosts: &job.target.hosts,
         desired: job.desired,
         unreachable: planner_ca::unreachable_standbys(job.desired, &job.view.observed),
-        last: Mutex::new(job.view.observed.clone()),
-        waiting: Mutex::new(None),
+        last_observed: Mutex::new(job.view.observed.clone()),
+        waiting_since: Mutex::new(None),
     };
     let result = on_hosts::run(&work, limits).await;
     // A CA whose creation failed has issued no certificate yet.
-    RunResult::of(result, work.last.into_inner().unwrap_or_default())
+    RunResult::of(result, work.last_observed.into_inner().unwrap_or_default())
 }
 
 impl CaWork<'_> {
@@ -109,23 +109,23 @@ impl CaWork<'_> {
 
     /// The symlink that the unit starts on the host of a node.
     fn link(&self, key: &NodeKey) -> &'static str {
-        let last = lock_ignoring_poison(&self.last);
+        let last_observed = lock_ignoring_poison(&self.last_observed);
         let instance = self.desired.instance.as_ref();
-        let host = last.host(key);
+        let host = last_observed.host(key);
         host.map_or(planner_ca::LINK, |host| planner_ca::link(instance, host))
     }
 
     fn manifest(&self, step: &Step) -> String {
-        let last = lock_ignoring_poison(&self.last);
-        planner_ca::manifest(self.desired, &last, step).to_json()
+        let last_observed = lock_ignoring_poison(&self.last_observed);
+        planner_ca::manifest(self.desired, &last_observed, step).to_json()
     }
 
     fn request(&self, manifest: Option<String>) -> EnsureRequest {
-        writing(self.desired, Vec::new(), manifest)
+        ensure_request(self.desired, Vec::new(), manifest)
     }
 
     async fn prepare(&self, key: &NodeKey, step: &Step) -> Result<Ensure, HostError> {
-        let is_held = lock_ignoring_poison(&self.last)
+        let is_held = lock_ignoring_poison(&self.last_observed)
             .host(key)
             .is_some_and(|host| planner_ca::is_port_held(self.desired, host));
         self.record(key, step, !is_held).await?;
@@ -157,7 +157,7 @@ impl CaWork<'_> {
     }
 
     async fn install(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        let machine = lock_ignoring_poison(&self.last)
+        let machine = lock_ignoring_poison(&self.last_observed)
             .host(key)
             .map(|host| host.architecture.clone())
             .unwrap_or_default();
@@ -263,13 +263,13 @@ impl CaWork<'_> {
         Ok(done)
     }
 
-    async fn healthy(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+    async fn await_healthy(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let response = self.hosts.observe(key, observe::request(self.desired)).await?;
         let fact = response.cas.into_iter().next().unwrap_or_default();
         if fact.healthy {
             return Ok(Ensure::NotNeeded);
         }
-        let since = *lock_ignoring_poison(&self.waiting).get_or_insert_with(Instant::now);
+        let since = *lock_ignoring_poison(&self.waiting_since).get_or_insert_with(Instant::now);
         let mut units = response.units.iter();
         let limit = if units.any(|unit| {
             ActiveState::parse(&unit.active_state) == ActiveState::Active && unit.restarts == 0
@@ -308,7 +308,7 @@ impl Work for CaWork<'_> {
             steps.retain(|step| {
                 self.job.announced.is_some() || !matches!(step, Step::ClaimCreation { .. })
             });
-            *lock_ignoring_poison(&self.last) = observed;
+            *lock_ignoring_poison(&self.last_observed) = observed;
             Ok(Next { wave: planner_ca::wave(self.desired, &steps), left: steps, blocked })
         })
     }
@@ -344,7 +344,7 @@ impl Work for CaWork<'_> {
                 }
                 Step::StartUnit { node } => self.start(node, step, Verb::Start).await,
                 Step::RestartUnit { node } => self.start(node, step, Verb::Restart).await,
-                Step::AwaitHealthy { node } => self.healthy(node).await,
+                Step::AwaitHealthy { node } => self.await_healthy(node).await,
                 Step::Activate { node } | Step::StandBy { node } => self.set_role(node, step).await,
                 Step::ClaimCreation { node } => self.job.claim(node).await,
             }?;

@@ -20,7 +20,7 @@ use super::{
     attributes::Hosted as _,
     deletion, generation,
     observe::{PROBE_TIMEOUT, observe},
-    reservation, resume, stored,
+    outcome_of_run, reservation, resume,
 };
 use crate::{
     context::{Context, Setup},
@@ -98,9 +98,9 @@ async fn try_create<K: ResourceType>(
     let mut target = Target::read::<K>(&context, &change.planned)?;
     target.desired = recreated.unwrap_or(target.desired);
     let owner = target.desired.owner();
-    // Before locking: find problems that the user must fix, and the order in which to lock the
+    // Before locking: find errors that the user must fix, and the order in which to lock the
     // machines.
-    let view = admitted::<K>(&target, change).await?;
+    let view = observe_and_check::<K>(&target, change).await?;
     reservation::begin(&context, &owner, &view.observed.hosts)?;
     let locked = session::lock(&target.hosts, &owner, &view.observed.hosts)
         .await
@@ -111,7 +111,7 @@ async fn try_create<K: ResourceType>(
 }
 
 /// Observes the hosts, and fails if anything prevents the creation.
-async fn admitted<K: ResourceType>(
+async fn observe_and_check<K: ResourceType>(
     target: &Target<K::Desired>,
     change: &Change<K::Config>,
 ) -> Result<View<K::Desired>, Diagnostics> {
@@ -150,12 +150,12 @@ async fn create_locked<K: ResourceType>(
     change: &Change<K::Config>,
 ) -> Result<Outcome<K::Config>, Diagnostics> {
     // The lock's previous holder may have created the resource meanwhile.
-    let view = admitted::<K>(target, change).await?;
+    let view = observe_and_check::<K>(target, change).await?;
     let hosts = &target.hosts;
     let owner = target.desired.owner();
     let fingerprint = view.desired.creation_fingerprint();
     let start_failed = |error| reservation::start_failed(&target.desired, &error);
-    let id = session::settle_id(hosts, &view.observed.hosts, &owner, &fingerprint)
+    let id = session::resume_or_generate_id(hosts, &view.observed.hosts, &owner, &fingerprint)
         .await
         .map_err(start_failed)?;
     let is_adopted = view.replaced.is_some();
@@ -183,30 +183,36 @@ async fn create_locked<K: ResourceType>(
         announced: None,
         is_partial: false,
     };
-    let mut ran =
+    let mut run_result =
         K::run(job, context.limits(change.planned.common().timeouts.limit(Operation::Create)))
             .await;
     let mut warnings: Diagnostics = of_steps.into_inner().unwrap_or_default();
-    if !change.is_creation() && (ran.result.is_ok() || ran.exists) {
+    if !change.is_creation() && (run_result.result.is_ok() || run_result.exists) {
         let prior = &K::read(&change.prior, &context.archives, &mut Diagnostics::new());
         warnings.extend(K::notify(target, Event::Changed { prior }).await);
-        let number = generation::age(change.prior.common(), &ran.observed).next();
-        generation::record::<K>(target, desired.id(), change, &ran.observed, number).await;
-        ran.generation = Some(number);
-    } else if is_adopted && ran.result.is_ok() {
+        let number = generation::age(change.prior.common(), &run_result.observed).next();
+        generation::record::<K>(target, desired.id(), change, &run_result.observed, number).await;
+        run_result.generation = Some(number);
+    } else if is_adopted && run_result.result.is_ok() {
         // The hosts have counted the updates of the lost state.
-        generation::record::<K>(target, desired.id(), change, &ran.observed, Generation::FIRST)
-            .await;
+        generation::record::<K>(
+            target,
+            desired.id(),
+            change,
+            &run_result.observed,
+            Generation::FIRST,
+        )
+        .await;
     }
     let what = format!("Creation of {} {}", K::Desired::WHAT, desired.name());
-    let outcome = match std::mem::replace(&mut ran.result, Ok(())) {
-        Ok(()) => stored::<K>(change, &desired, ran, warnings),
+    let outcome = match std::mem::replace(&mut run_result.result, Ok(())) {
+        Ok(()) => outcome_of_run::<K>(change, &desired, run_result, warnings),
         // It may already hold data, so it must be stored in the state and not be tainted.
-        Err(error) if ran.exists => {
+        Err(error) if run_result.exists => {
             let failure = diagnostics::run(&what, &error, "");
-            warnings.push(incomplete(&desired, &ran, &failure));
+            warnings.push(incomplete(&desired, &run_result, &failure));
             let reason = format!("incomplete: {}", diagnostics::chain(&error));
-            let mut outcome = stored::<K>(change, &desired, ran, warnings);
+            let mut outcome = outcome_of_run::<K>(change, &desired, run_result, warnings);
             if let Some(state) = &mut outcome.state {
                 state.common_mut().reports.status = reason.into();
             }
@@ -236,8 +242,8 @@ async fn create_locked<K: ResourceType>(
 
 /// The warning that replaces the error of a creation (ADR 5). It has no attribute, so the CLI shows
 /// it before the others.
-fn incomplete<D: OnHosts>(desired: &D, ran: &RunResult, failure: &Diagnostic) -> Diagnostic {
-    let (condition, next) = if ran.has_lost_quorum {
+fn incomplete<D: OnHosts>(desired: &D, run_result: &RunResult, failure: &Diagnostic) -> Diagnostic {
+    let (condition, next) = if run_result.has_lost_quorum {
         (
             "is incomplete and has lost quorum",
             "It accepts no writes. Start the members that are down, and apply again",
@@ -250,7 +256,7 @@ fn incomplete<D: OnHosts>(desired: &D, ran: &RunResult, failure: &Diagnostic) ->
         format!(
             "The creation failed, even if the apply reports success. Status: {}.\n\n{}. {}\nThe \
              {} is in the state. {next} to complete it in place.",
-            desired.status(&ran.observed),
+            desired.status(&run_result.observed),
             failure.summary,
             failure.detail(),
             D::WHAT

@@ -35,9 +35,9 @@ pub(super) async fn plan<K: ResourceType>(
         return diagnostics;
     }
     if let Some(id) = state.common().id.known() {
-        context.in_state.leaves(id);
+        context.in_state.note_removal(id);
     }
-    // The removal itself reports problems with the hosts.
+    // The removal itself reports errors about the hosts.
     if let Ok(target) = Target::read::<K>(&context, state) {
         diagnostics.extend(K::plan_removal(&context, &target).await);
         if !known.hosts.is_empty() && known.is_gone() {
@@ -83,9 +83,9 @@ async fn try_delete<K: ResourceType>(
     let mut target = Target::read::<K>(&context, state)?;
     // A host is forgotten only after the whole connect timeout.
     target.hosts.set_patience(host::Patience::FullOnce, |_| true);
-    let behind = generation::check_removal::<K>(&target, state).await;
-    if behind.has_errors() {
-        return Err(behind);
+    let age_diagnostics = generation::check_removal::<K>(&target, state).await;
+    if age_diagnostics.has_errors() {
+        return Err(age_diagnostics);
     }
     let mut diagnostics = K::remove(&target, state).await?;
     diagnostics.extend(K::notify(&target, Event::Removed).await);

@@ -41,12 +41,12 @@ pub(crate) fn protected(protection: &Attr<bool>, name: &Attr<String>, what: &str
 }
 
 /// Removes a resource from all of its hosts. After an error, calling it again resumes the removal.
-/// `holds` is added to the warning about retained data.
+/// `kept_data_note` is added to the warning about retained data.
 pub(crate) async fn remove(
     hosts: &Hosts,
     state: &Common,
     desired: &impl OnHosts,
-    holds: &str,
+    kept_data_note: &str,
 ) -> Diagnostics {
     let owner = &desired.owner();
     let id = state.id.as_deref().unwrap_or_default();
@@ -96,7 +96,7 @@ pub(crate) async fn remove(
             }
         }
     }
-    diagnostics.extend(warn_kept(owner, holds, &kept));
+    diagnostics.extend(warn_kept(owner, kept_data_note, &kept));
     diagnostics.0.extend(warn_forgotten(hosts.context(), desired, id, &forgotten));
     diagnostics
 }
@@ -111,7 +111,7 @@ pub(super) fn warn_forgotten(
     let logins: Vec<_> = hosts.iter().map(|target| (&*target.host, as_root(target))).collect();
     lock_ignoring_poison(&context.dead_hosts).forget(
         (&desired.owner(), id),
-        desired.leaves_with().as_deref(),
+        desired.removed_with_owner().as_deref(),
         &logins,
         AsOf(now_ms()),
     )
@@ -119,12 +119,12 @@ pub(super) fn warn_forgotten(
 
 /// One warning for the data on all hosts. Its summary names the owner, because Core shows only the
 /// first of several warnings with the same summary.
-fn warn_kept(owner: &str, holds: &str, paths: &[(&str, String)]) -> Diagnostics {
+fn warn_kept(owner: &str, kept_data_note: &str, paths: &[(&str, String)]) -> Diagnostics {
     let mut diagnostics = Diagnostics::new();
     if !paths.is_empty() {
         let detail = format!(
-            "It was moved aside, next to any earlier copies.{holds} Delete it when you no longer \
-             need it:\n{}",
+            "It was moved aside, next to any earlier copies.{kept_data_note} Delete it when you \
+             no longer need it:\n{}",
             by_host(paths)
         );
         diagnostics.warning(Path::NONE, format!("Data of {owner} is kept"), detail);

@@ -130,7 +130,7 @@ async fn find(
              created it, use that version.",
         )
     })?;
-    // Without it, a copy of this state could later revert any update.
+    // Without a generation, a copy of this state could later revert any update.
     let generation = StateAge::of(id, None, &Observed::of(facts)).current();
     Config::edit(&mut state, |state| state.common.generation = i64::from(generation).into());
     Ok(state)

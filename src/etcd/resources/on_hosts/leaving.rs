@@ -111,7 +111,7 @@ pub(super) fn leaving<K: ResourceType>(
 
 /// Connects to the leaving hosts that the refresh could not reach, so that their timeout passes
 /// during the other steps.
-pub(super) async fn try_dead_hosts<D>(leaving: &Leaving<D>, known: &Observed) {
+pub(super) async fn connect_to_unreachable_hosts<D>(leaving: &Leaving<D>, known: &Observed) {
     let Ok(Some(Target { hosts, .. })) = leaving else { return };
     let dead = hosts.keys().filter(|key| known.host(key).is_none());
     join_all(dead.map(|key| hosts.node(key))).await;

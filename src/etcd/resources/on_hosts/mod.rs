@@ -1,6 +1,7 @@
 //! The lifecycle shared by all resources on hosts: plan, read, create, update, delete and import.
 //!
-//! Each resource implements [`ResourceType`]. All decisions are made in the planner, through [`OnHosts`].
+//! Each resource implements [`ResourceType`]. All decisions are made in the planner, through
+//! [`OnHosts`].
 
 mod attributes;
 mod create;
@@ -231,13 +232,13 @@ pub(crate) enum Event<'a, K: ResourceType> {
     Removed,
 }
 
-/// What has made the observation that a state stores.
+/// The operation that made the observation that a state stores.
 pub(crate) enum Observer {
     Refresh,
     Apply { archives: BTreeMap<String, String> },
 }
 
-/// The two ways out of a failed creation.
+/// The hint after a failed creation: how to resume it, and how to abandon it.
 pub(crate) fn resume_or_abandon(desired: &impl OnHosts) -> String {
     format!(
         "What was created stays on the hosts, and the next apply continues from there. It is not \
@@ -264,7 +265,7 @@ pub(crate) struct Job<'a, K: ResourceType> {
     pub(crate) config: &'a K::Config,
     /// The disruptions that the plan announced; `None` for a creation, which is unrestricted.
     pub(crate) announced: Option<Consent>,
-    /// What the steps have to tell the user, whether or not the job succeeds.
+    /// The warnings of the steps, which are reported whether or not the job succeeds.
     pub(crate) warnings: &'a Mutex<Diagnostics>,
     /// Whether another update follows in the same apply.
     pub(crate) is_partial: bool,
@@ -359,19 +360,19 @@ fn record<K: ResourceType>(
 }
 
 /// The state after a run.
-fn stored<K: ResourceType>(
+fn outcome_of_run<K: ResourceType>(
     change: &Change<K::Config>,
     desired: &K::Desired,
-    ran: RunResult,
+    run_result: RunResult,
     diagnostics: Diagnostics,
 ) -> Outcome<K::Config> {
     let known = Observed::stored(&change.private);
-    let mut observed = ran.observed.with_last_known_machines(&known);
+    let mut observed = run_result.observed.with_last_known_machines(&known);
     observed.hosts = session::without_journal(observed.hosts, desired.id());
     let mut values = change.planned.clone();
     let common = values.common_mut();
     common.id = desired.id().into();
-    if let Some(number) = ran.generation
+    if let Some(number) = run_result.generation
         && common.generation.is_unknown()
     {
         common.generation = i64::from(number).into();
@@ -379,7 +380,7 @@ fn stored<K: ResourceType>(
     if common.reports.change_plan.is_unknown() {
         common.reports.change_plan = change.prior.common().reports.change_plan.clone();
     }
-    record::<K>(&mut values, desired, &observed, Observer::Apply { archives: ran.archives });
+    record::<K>(&mut values, desired, &observed, Observer::Apply { archives: run_result.archives });
     values.common_mut().reports.clear_drift();
     // An update observes less than the refresh before it, whose problems it therefore keeps.
     let refreshed = &change.planned.common().problems;

@@ -46,10 +46,10 @@ pub(super) async fn plan<K: ResourceType>(
         _ if change.is_creation() => draft.plan_creation().await,
         Ok(known) => {
             let known = known.unwrap_or_default();
-            let passed = draft.plan_generation(&known).await;
-            // Otherwise the bytes stay as they are, because Core compares them.
-            if passed != Planned::load(&private) {
-                private = known.store_planned(&passed);
+            let for_apply = draft.plan_generation(&known).await;
+            // The private state is rewritten only if it changes, because Core compares its bytes.
+            if for_apply != Planned::load(&private) {
+                private = known.store_planned(&for_apply);
             }
         }
         Err(too_new) => {
@@ -110,7 +110,7 @@ impl<'a, K: ResourceType> Draft<'a, K> {
         let Some(mut creation) = self.read.desired.clone().map(Creation::of) else { return };
         self.observe_creation(&mut creation.view).await;
         let assessment = creation.assess(take(&mut self.diagnostics));
-        self.copy(assessment);
+        self.use_assessment(assessment);
     }
 
     /// Plans an update and the generation that it records. Returns what its apply needs.
@@ -141,10 +141,10 @@ impl<'a, K: ResourceType> Draft<'a, K> {
         self.planned.common_mut().reports.clear_drift();
         let differs = self.planned != self.change.prior;
         let assessment = update.assess(&mode, differs, take(&mut self.diagnostics));
-        self.copy(assessment)
+        self.use_assessment(assessment)
     }
 
-    fn copy(&mut self, assessment: Assessment) -> Consent {
+    fn use_assessment(&mut self, assessment: Assessment) -> Consent {
         assessment.report(&mut self.planned.common_mut().reports);
         self.diagnostics = assessment.diagnostics;
         assessment.consent
@@ -170,7 +170,7 @@ impl<'a, K: ResourceType> Draft<'a, K> {
     async fn observe_change(&mut self, view: &mut View<K::Desired>) {
         if let Some(target) = self.target(&view.desired) {
             let Self { change, planned, diagnostics, .. } = self;
-            reservation::take_ports(&target.hosts, view, diagnostics);
+            reservation::reserve_ports(&target.hosts, view, diagnostics);
             K::query(&target, Stage::PlanChange, view, &change.config, planned, diagnostics).await;
         }
         if let Some(desired) = &self.read.desired {
@@ -194,7 +194,7 @@ impl<'a, K: ResourceType> Draft<'a, K> {
         let early = K::query_early(target, Stage::PlanCreation);
         let ((mut facts, period_ms), (answers, warnings)) = join(timed, early).await;
         resume::check_state::<K>(target, &mut facts).await;
-        reservation::take_ports(hosts, view, diagnostics);
+        reservation::reserve_ports(hosts, view, diagnostics);
         // A resource that keeps its ID replaces nothing.
         if desired.id().is_empty() {
             match reservation::plan(hosts, &owner, K::Desired::WHAT, &facts, diagnostics) {
@@ -202,8 +202,8 @@ impl<'a, K: ResourceType> Draft<'a, K> {
                 Err(protected) => return diagnostics.extend(protected),
             }
         }
-        // As a refresh would. With create_before_destroy, the apply would otherwise resume the
-        // object that it then destroys.
+        // Close the journal, as a refresh would. With create_before_destroy, the apply would
+        // otherwise resume the object that it then destroys.
         if let Some(id) = &view.replaced {
             session::claim(hosts, &mut facts, &owner, id).await;
         }
@@ -223,6 +223,10 @@ impl<'a, K: ResourceType> Draft<'a, K> {
         let read = &self.read;
         let target = Target::new(&context, &read.nodes, read.issuer.as_ref(), desired.clone());
         let target = target.map_err(|found| self.diagnostics.extend(found)).ok()?;
-        Some(if context.has_refreshed.load(Ordering::Relaxed) { target.hurried() } else { target })
+        Some(if context.has_refreshed.load(Ordering::Relaxed) {
+            target.with_brief_attempts()
+        } else {
+            target
+        })
     }
 }

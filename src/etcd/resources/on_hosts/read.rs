@@ -33,7 +33,7 @@ pub(super) async fn read<K: ResourceType>(
     };
     reservation::note::<K::Desired>(setup, current.state.common());
     let mut target = match Target::read::<K>(&context, &current.state) {
-        Ok(target) => target.hurried(),
+        Ok(target) => target.with_brief_attempts(),
         Err(diagnostics) => return Outcome::unchanged(current, diagnostics),
     };
     // Everything in the state has been applied.

@@ -25,7 +25,7 @@ use crate::{
     context::Setup,
     remote::{
         facts::{Facts, with_records},
-        requests::{ensure, writing},
+        requests::{ensure, ensure_request},
     },
 };
 
@@ -76,7 +76,8 @@ fn is_due<K: ResourceType>(Change { prior, planned, private, .. }: &Change<K::Co
             .any(|(_, host)| !host.read_only_login.is_current())
 }
 
-/// Records what the refresh of the new state will ask. A host that is down has drift on its return.
+/// Records on the hosts the calls that a refresh of the new state will make. A host that is down
+/// has drift on its return.
 pub(super) async fn record<K: ResourceType>(
     setup: &Setup,
     change: &Change<K::Config>,
@@ -103,7 +104,7 @@ pub(super) async fn record<K: ResourceType>(
         let files = if has_failed { Vec::new() } else { files::<K>(state, desired, key) };
         let items = read_only::items(&desired.owner(), files);
         writes.push(async move {
-            let written = ensure(hosts, key, writing(desired, items, None)).await;
+            let written = ensure(hosts, key, ensure_request(desired, items, None)).await;
             written.map(|_| host.read_only_login = LoginFiles::default())
         });
     }

@@ -55,7 +55,7 @@ pub(crate) fn plan(
     let context = hosts.context();
     let replaced = replaced(context, owner, what, facts, diagnostics)?;
     let names = hosts.keys().map(|key| hosts.target(key).host.as_str());
-    if !context.names.take(When::Planned, owner, names) {
+    if !context.names.reserve(When::Planned, owner, names) {
         diagnostics.push(duplicate_name(owner));
     }
     Ok(replaced)
@@ -63,11 +63,15 @@ pub(crate) fn plan(
 
 /// Reserves the ports of a planned creation. The hosts cannot detect a conflict between two
 /// creations in the same plan.
-pub(crate) fn take_ports(hosts: &Hosts, view: &View<impl OnHosts>, diagnostics: &mut Diagnostics) {
+pub(crate) fn reserve_ports(
+    hosts: &Hosts,
+    view: &View<impl OnHosts>,
+    diagnostics: &mut Diagnostics,
+) {
     for (attribute, port) in view.new_ports() {
         let names = hosts.keys().map(|key| hosts.target(key).host.as_str());
         let claim = format!("port {port}");
-        if !hosts.context().names.take(When::Planned, &claim, names) {
+        if !hosts.context().names.reserve(When::Planned, &claim, names) {
             let error = Diagnostic::error(
                 format!("Two resources use port {port}"),
                 "Another new resource in this configuration uses the same port on the same hosts.",
@@ -83,7 +87,7 @@ pub(crate) fn take_ports(hosts: &Hosts, view: &View<impl OnHosts>, diagnostics: 
 pub(crate) fn begin(context: &Context, owner: &str, facts: &Facts) -> Result<(), Diagnostics> {
     let machines = facts.values().filter_map(Fact::known);
     let machines = machines.map(|host| host.machine_id.as_str());
-    if context.names.take(When::Created, owner, machines) {
+    if context.names.reserve(When::Created, owner, machines) {
         Ok(())
     } else {
         Err(duplicate_name(owner).into())
@@ -118,7 +122,7 @@ fn replaced(
     facts: &Facts,
     diagnostics: &mut Diagnostics,
 ) -> Result<Option<String>, Diagnostics> {
-    let Some((id, state)) = context.in_state.on(owner, facts) else {
+    let Some((id, state)) = context.in_state.find_on_hosts(owner, facts) else {
         return Ok(None);
     };
     let protected = protected(&state.deletion_protection, &state.name, what);

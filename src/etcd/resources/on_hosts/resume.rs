@@ -23,8 +23,9 @@ pub(super) async fn check_state<K: ResourceType>(target: &Target<K::Desired>, fa
     }
 }
 
-/// Then also only with the same configuration, which includes the backup that the queries have
-/// chosen. A creation removes an unfinished one with another configuration.
+/// Keeps the journal entries of a finished creation only if it has the same configuration, which
+/// includes the backup that the queries have chosen. A creation removes an unfinished one with
+/// another configuration.
 pub(super) fn check_configuration<D: OnHosts>(view: &mut View<D>) {
     let fingerprint = view.desired.creation_fingerprint();
     if finished(&view.observed.hosts).is_some_and(|journal| journal.fingerprint != fingerprint) {

@@ -42,15 +42,15 @@ pub(crate) trait Steps: ResourceType {
 
 struct StepRunner<'a, K: Steps> {
     job: Job<'a, K>,
-    last: Mutex<Observed>,
+    last_observed: Mutex<Observed>,
 }
 
 /// Performs steps until none is left.
 pub(crate) async fn run_steps<K: Steps>(job: Job<'_, K>, limits: Limits) -> RunResult {
-    let last = Mutex::new(job.view.observed.clone());
-    let taking = StepRunner::<K> { job, last };
-    let result = run(&taking, limits).await;
-    RunResult::of(result, taking.last.into_inner().unwrap_or_default())
+    let last_observed = Mutex::new(job.view.observed.clone());
+    let runner = StepRunner::<K> { job, last_observed };
+    let result = run(&runner, limits).await;
+    RunResult::of(result, runner.last_observed.into_inner().unwrap_or_default())
 }
 
 impl<K: Steps> Work for StepRunner<'_, K> {
@@ -78,7 +78,7 @@ impl<K: Steps> Work for StepRunner<'_, K> {
             if !skips_unreachable_hosts && let Some(error) = failure {
                 return Err(error);
             }
-            *lock_ignoring_poison(&self.last) = observed;
+            *lock_ignoring_poison(&self.last_observed) = observed;
             Ok(Next { wave: K::wave(&steps), left: steps, blocked })
         })
     }

@@ -53,7 +53,7 @@ impl<D: OnHosts> Target<D> {
 
     /// For a refresh or the plan after it, which change nothing: a dead host costs them one brief
     /// attempt in all.
-    pub(crate) fn hurried(mut self) -> Self {
+    pub(crate) fn with_brief_attempts(mut self) -> Self {
         self.hosts.set_patience(Patience::BriefOnce, |_| true);
         self.ca.set_patience(Patience::BriefOnce, |_| true);
         self

@@ -8,17 +8,17 @@ use planner::{
 use runtime::diagnostics::HostError;
 
 use super::Target;
-use crate::remote::requests::{ensure, writing};
+use crate::remote::requests::{ensure, ensure_request};
 
-/// It needs no lock of the resource, because it changes no setting, and never installs an older
-/// version.
+/// The repair needs no lock of the resource, because it changes no setting, and never installs an
+/// older version.
 pub(super) async fn repair<D: OnHosts>(
     target: &Target<D>,
     observed: &mut Observed,
 ) -> Result<(), HostError> {
     let repairs = Repair::all(&target.desired, observed);
     let calls = repairs.iter().map(|repair| {
-        ensure(&target.hosts, &repair.node, writing(&target.desired, repair.items(), None))
+        ensure(&target.hosts, &repair.node, ensure_request(&target.desired, repair.items(), None))
     });
     let results = join_all(calls.collect::<Vec<_>>()).await;
     let mut outcome = Ok(());

@@ -27,11 +27,12 @@ use super::{
     create::recreate,
     generation,
     identity::present,
-    leaving::{check_leaving, leave, leaving, try_dead_hosts},
+    leaving::{check_leaving, connect_to_unreachable_hosts, leave, leaving},
     machines,
     observe::unobserved,
+    outcome_of_run,
     settings::{is_unchanged, updated, with_settings, without_hosts},
-    stored, timer_helper,
+    timer_helper,
 };
 use crate::{
     context::{Context, Setup, known_archives},
@@ -43,12 +44,12 @@ pub(super) async fn update<K: ResourceType>(
     mut change: Change<K::Config>,
 ) -> Outcome<K::Config> {
     let mut collected = Diagnostics::new();
-    let passed = Planned::load(&change.private);
+    let for_apply = Planned::load(&change.private);
     let mut unidentified = Vec::new();
     if let Ok(context) = ready(setup)
         && let Ok(Some(known)) = Observed::load(&change.private)
     {
-        // The plan has reported the problems.
+        // The plan has already reported these diagnostics.
         let ignored = &mut Diagnostics::new();
         let planned = K::read(&change.planned, &context.archives, ignored);
         let machines =
@@ -56,7 +57,7 @@ pub(super) async fn update<K: ResourceType>(
         let probed = &machines.probed;
         unidentified.extend(probed.hosts.keys().filter(|key| probed.host(key).is_none()).cloned());
         if !probed.hosts.is_empty() {
-            change.private = machines.known.store_planned(&passed);
+            change.private = machines.known.store_planned(&for_apply);
         }
         if let Some(desired) = &planned.desired {
             let refusal = check_leaving::<K>(&context, &change, desired, &known).await;
@@ -74,7 +75,7 @@ pub(super) async fn update<K: ResourceType>(
             Ok(outcome) => {
                 collected.extend(outcome.diagnostics);
                 let known = Observed::stored(&outcome.private);
-                change.private = known.store_planned(&passed);
+                change.private = known.store_planned(&for_apply);
                 change.prior = outcome.state.unwrap_or_default();
             }
             Err(diagnostics) => {
@@ -173,9 +174,9 @@ impl<'a, K: ResourceType> Update<'a, K> {
         };
         let age = generation::age(prior.common(), &view.observed);
         let digests = generation::planned::<K>(self.change);
-        let behind = generation::check::<K>(prior, Some(&digests), &age);
-        if behind.has_errors() {
-            return Err(behind);
+        let age_diagnostics = generation::check::<K>(prior, Some(&digests), &age);
+        if age_diagnostics.has_errors() {
+            return Err(age_diagnostics);
         }
         let changes = AttributeChanges {
             arguments: !is_unchanged(prior, planned),
@@ -189,9 +190,9 @@ impl<'a, K: ResourceType> Update<'a, K> {
         mut apply: Apply<K::Desired>,
     ) -> Result<Outcome<K::Config>, Diagnostics> {
         self.repair_helper(&mut apply.view.observed).await?;
-        let mut ran = RunResult::of(Ok(()), apply.view.observed);
-        self.record_generation(&mut ran, apply.age.next()).await;
-        Ok(stored::<K>(self.change, &self.target.desired, ran, Diagnostics::new()))
+        let mut run_result = RunResult::of(Ok(()), apply.view.observed);
+        self.record_generation(&mut run_result, apply.age.next()).await;
+        Ok(outcome_of_run::<K>(self.change, &self.target.desired, run_result, Diagnostics::new()))
     }
 
     async fn run_all_steps(
@@ -207,12 +208,12 @@ impl<'a, K: ResourceType> Update<'a, K> {
         if leaves_first {
             diagnostics.extend(leave::<K>(context, change, &target.desired).await);
         }
-        // Neither does a failed repair of the helper, which stays drift.
+        // A failed repair of the helper does not hold up the other hosts, and remains drift.
         if let Err(failure) = repaired {
             diagnostics.push(failure).severity = Severity::Warning;
         }
-        let mut ran = self.run_locked(&apply, &mut diagnostics).await?;
-        let mut diagnostics = self.check_result(&apply, &mut ran, diagnostics)?;
+        let mut run_result = self.run_locked(&apply, &mut diagnostics).await?;
+        let mut diagnostics = self.check_result(&apply, &mut run_result, diagnostics)?;
         diagnostics.extend(K::notify(target, Event::Changed { prior }).await);
         if !leaves_first {
             diagnostics.extend(leave::<K>(context, change, &target.desired).await);
@@ -221,9 +222,9 @@ impl<'a, K: ResourceType> Update<'a, K> {
             return Err(diagnostics);
         }
         if !self.is_partial() {
-            self.record_generation(&mut ran, apply.age.next()).await;
+            self.record_generation(&mut run_result, apply.age.next()).await;
         }
-        Ok(stored::<K>(change, &target.desired, ran, diagnostics))
+        Ok(outcome_of_run::<K>(change, &target.desired, run_result, diagnostics))
     }
 
     async fn repair_helper(&self, observed: &mut Observed) -> Result<(), Diagnostic> {
@@ -259,41 +260,42 @@ impl<'a, K: ResourceType> Update<'a, K> {
                 announced: Some(Planned::load(&change.private).consent),
                 is_partial: self.is_partial(),
             };
-            let ran = K::run(job, limits).await;
+            let run_result = K::run(job, limits).await;
             locked.release().await;
-            ran
+            run_result
         };
-        let (ran, ()) = join(run, try_dead_hosts(&leaving, &apply.view.known)).await;
+        let (run_result, ()) =
+            join(run, connect_to_unreachable_hosts(&leaving, &apply.view.known)).await;
         diagnostics.extend(warnings.into_inner().unwrap_or_default());
-        Ok(ran)
+        Ok(run_result)
     }
 
     /// Fails if the steps have failed, or have left out a part of the change.
     fn check_result(
         &self,
         apply: &Apply<K::Desired>,
-        ran: &mut RunResult,
+        run_result: &mut RunResult,
         mut diagnostics: Diagnostics,
     ) -> Result<Diagnostics, Diagnostics> {
         let next = "Completed steps are kept, and the next apply continues from there.";
-        if let Err(error) = std::mem::replace(&mut ran.result, Ok(())) {
+        if let Err(error) = std::mem::replace(&mut run_result.result, Ok(())) {
             let failure = diagnostics.push(diagnostics::run(&self.title(), &error, next));
             if !(matches!(error, Error::Blocked(_)) && apply.succeeds_if_blocked()) {
                 return Err(diagnostics);
             }
             failure.severity = Severity::Warning;
         }
-        let reasons = apply.not_applied(&ran.observed);
+        let reasons = apply.not_applied(&run_result.observed);
         if !reasons.is_empty() {
             return Err(diagnostics::blocked(&self.title(), &reasons, next).into());
         }
         Ok(diagnostics)
     }
 
-    async fn record_generation(&self, ran: &mut RunResult, number: u32) {
+    async fn record_generation(&self, run_result: &mut RunResult, number: u32) {
         let id = self.target.desired.id();
-        generation::record::<K>(&self.target, id, self.change, &ran.observed, number).await;
-        ran.generation = Some(number);
+        generation::record::<K>(&self.target, id, self.change, &run_result.observed, number).await;
+        run_result.generation = Some(number);
     }
 
     /// Whether another update follows in the same apply. Only the last one plans a new generation.

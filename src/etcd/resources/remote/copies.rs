@@ -53,8 +53,8 @@ pub(crate) fn fact(response: ReadCopiesResponse) -> CopiesFact {
     CopiesFact { databases: databases.collect(), buckets: buckets.collect(), member_revision: None }
 }
 
-/// Adds them to the facts of each observed host. After a failure, and with the read-only login,
-/// they stay unknown.
+/// Adds the copies to the facts of each observed host. After a failure, and with the read-only
+/// login, they stay unknown.
 pub(crate) async fn add(
     hosts: &Hosts,
     desired: &Desired,

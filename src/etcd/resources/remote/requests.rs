@@ -81,11 +81,11 @@ fn item(item: planner::host::item::Item) -> Item {
             follows: file.follows,
             unit: file.unit,
         }),
-        Planned::Link { path, target, is_courtesy } => item::Item::Link(Link {
+        Planned::Link { path, target, is_convenience } => item::Item::Link(Link {
             path,
             target,
-            skip_if_unmanaged: is_courtesy,
-            shared: is_courtesy,
+            skip_if_unmanaged: is_convenience,
+            shared: is_convenience,
         }),
         Planned::Owned { path, user, group, mode } => {
             item::Item::Owned(Owned { path, user, group: group.to_owned(), mode })
@@ -122,7 +122,7 @@ pub(crate) fn journal(unit: &str, host: &str) -> String {
 }
 
 /// The request that writes a resource's items, and with them any new manifest.
-pub(crate) fn writing(
+pub(crate) fn ensure_request(
     desired: &impl OnHosts,
     planned: Vec<planner::host::item::Item>,
     manifest: Option<String>,

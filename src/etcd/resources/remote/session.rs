@@ -23,7 +23,7 @@ use crate::remote::{
 const CREATING: &str = "creating";
 
 /// Drops the journal entries of finished creations, so that a run treats them as existing
-/// resources. It is for those that may be in another state.
+/// resources. Callers use this for creations that may be in another state.
 pub(crate) fn drop_finished(facts: &mut Facts) {
     for fact in facts.values_mut() {
         if let Fact::Known(host) = fact {
@@ -127,14 +127,14 @@ pub(crate) async fn claim(hosts: &Hosts, facts: &mut Facts, owner: &str, id: &st
     join_all(claims).await;
 }
 
-/// The uid of a creation: that of an unfinished creation with the same configuration, or a new one.
+/// The ID of a creation: that of an unfinished creation with the same configuration, or a new one.
 ///
 /// Removes what an earlier creation with another configuration left behind. The caller has verified
 /// on every host that it holds no data.
 ///
 /// # Errors
 /// [`HostError`] if it cannot be removed.
-pub(crate) async fn settle_id(
+pub(crate) async fn resume_or_generate_id(
     hosts: &Hosts,
     facts: &Facts,
     owner: &str,

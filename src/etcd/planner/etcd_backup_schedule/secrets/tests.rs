@@ -90,7 +90,7 @@ fn a_new_version_writes_all_and_compares_none() {
     let (config, view) = edited(|config| config.secrets_version = 2.into());
     assert_eq!(lacks(&config, &view), "s3.secret_access_key, passphrase.value are not set.");
     for update in updates(&view) {
-        assert!(update.kept.is_empty() && update.witnesses.is_empty());
+        assert!(update.kept.is_empty() && update.reference_nodes.is_empty());
     }
     assert_eq!(backups(&view), ["take a backup on node 1"]);
 }
@@ -128,7 +128,7 @@ fn a_new_role_needs_only_its_own_secrets() {
     assert_eq!(lacks(&config, &view), "passphrase.value is not set.");
     let [update] = &updates(&view)[..] else { panic!("one host") };
     assert!(update.kept.contains(&SecretName::ProtectedKey) && update.writes_passphrase());
-    assert_eq!(update.witnesses, ["1", "2", "3"].map(key));
+    assert_eq!(update.reference_nodes, ["1", "2", "3"].map(key));
 }
 
 #[test]
@@ -147,7 +147,7 @@ fn a_new_or_damaged_host_is_compared_with_the_others_and_takes_a_backup() {
         view.observed.hosts.insert(key("3"), Fact::Unknown("timed out".to_owned()));
         let [update] = &updates(&view)[..] else { panic!("one host") };
         assert_eq!(names(&update.written), ["s3.secret_access_key", "passphrase.value"]);
-        assert_eq!(update.witnesses, [key("1")]);
+        assert_eq!(update.reference_nodes, [key("1")]);
         assert_eq!(update.unreachable, [key("3")]);
         assert_eq!(backups(&view), ["take a backup on node 2, to verify its secrets"]);
     }

@@ -3,7 +3,7 @@
 use crate::{
     etcd_cluster::{
         names,
-        render::running::{halfway_moved, running_config},
+        render::running::{awaiting_restart_at_new_address, running_config},
         state::{cluster::ClusterState, inputs::manifest::discard_command},
     },
     name::NodeKey,
@@ -23,7 +23,7 @@ pub fn start_hints(state: &ClusterState<'_>, key: &NodeKey, is_bootstrapped: boo
                     it, revert nodes and apply first.";
         hints.push(hint.to_owned());
     }
-    for key in halfway_moved(state) {
+    for key in awaiting_restart_at_new_address(state) {
         let label = desired.label(key);
         let unit = names::unit(&desired.name, key);
         hints.push(format!(

@@ -90,8 +90,8 @@ pub(super) fn impact(state: &ClusterState<'_>) -> Impact {
     Impact { text, ..Impact::default() }
 }
 
-/// Members that run but cannot be queried, for example for lack of a client certificate, prove
-/// nothing.
+/// Whether a quorum of members may be running although none can be queried, for example for lack of
+/// a client certificate.
 fn may_serve_unobserved(state: &ClusterState<'_>) -> bool {
     let may_run =
         |key: &&NodeKey| state.origin(key).is_some() || state.unit(key).is_none_or(UnitFact::is_up);
@@ -149,7 +149,8 @@ pub(super) fn hung_member(state: &ClusterState<'_>, key: &NodeKey) -> Option<Pro
     })
 }
 
-/// They vote during a migration by joining. Without a quorum, that problem names them.
+/// Old members vote during a migration by joining. If quorum is lost, the problem that reports the
+/// loss names them instead.
 pub(super) fn unhealthy_old_members(state: &ClusterState<'_>) -> Vec<Problem> {
     if unavailable(state).is_some() {
         return Vec::new();
@@ -169,7 +170,7 @@ pub(super) fn unmanaged_members(state: &ClusterState<'_>) -> Vec<Problem> {
 fn unmanaged_member(state: &ClusterState<'_>, member: &MemberFact) -> Problem {
     let name = label(member);
     if let Some(added) = as_interrupted_join(state, member) {
-        // Its own host is not observed.
+        // The added member's host is not observed, so the time comes from the other hosts.
         let now = AsOf(state.hosts().map(|host| host.now_ms).max().unwrap_or_default());
         return Problem::new(
             ProblemKind::UnmanagedMember,

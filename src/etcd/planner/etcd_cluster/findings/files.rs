@@ -59,12 +59,12 @@ pub(super) fn written(
             Managed::rendered(file).access(fact).map(|sentence| drifted(sentence, Remedy::Write)),
         );
     }
-    let mut left = defragmentation::unwanted(desired).into_iter();
+    let mut obsolete_paths = defragmentation::unwanted(desired).into_iter();
     let is_ours = |path: String| {
         let fact = host.files.get(&path);
         fact.is_some_and(|fact| fact.owner == names::owner(&desired.name))
     };
-    if left.any(is_ours) {
+    if obsolete_paths.any(is_ours) {
         found.push(requested(Remedy::Write));
     }
 }
@@ -160,9 +160,9 @@ fn differences(
     node: &Node,
 ) -> Vec<String> {
     let text = text.unwrap_or_default();
-    let mut actual = plain(Configuration::parse(text).literals);
+    let mut actual = unquoted(Configuration::parse(text).literals);
     actual.retain(|name, _| !is_for_first_start(name));
-    let expected = plain(effective(desired, key, node));
+    let expected = unquoted(effective(desired, key, node));
     let mut names: BTreeSet<&String> = actual.keys().chain(expected.keys()).collect();
     if desired.adoption.keeps_gateway && !is_edited {
         // 0.2.1 wrote the file without the gateway option, and a provider upgrade must not restart
@@ -183,7 +183,7 @@ fn differences(
 }
 
 /// Unquotes values, so that quoted and unquoted forms compare equal.
-fn plain(options: BTreeMap<String, impl AsRef<str>>) -> BTreeMap<String, String> {
+fn unquoted(options: BTreeMap<String, impl AsRef<str>>) -> BTreeMap<String, String> {
     let unquote = |value: &str| serde_json::from_str(value).unwrap_or_else(|_| value.to_owned());
     options.into_iter().map(|(name, value)| (name, unquote(value.as_ref()))).collect()
 }

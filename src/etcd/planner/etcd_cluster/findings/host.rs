@@ -46,8 +46,9 @@ pub(super) fn prepared(
     }
     for (path, cause) in layout.differences_by_path(Part::Prerequisites, host) {
         let is_reported = path == root && other_root.is_some();
-        let is_spared = path == names::HOME && old_member_uses_default_data_dir(desired, host);
-        if !is_reported && !is_spared {
+        let belongs_to_old_member =
+            path == names::HOME && old_member_uses_default_data_dir(desired, host);
+        if !is_reported && !belongs_to_old_member {
             found.push(Finding { drift: cause.into_drift(), remedy: Remedy::Prepare });
         }
     }

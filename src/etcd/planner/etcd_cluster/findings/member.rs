@@ -7,7 +7,7 @@ use crate::{
     config::node::Node,
     etcd_cluster::{
         change::Desired,
-        findings::{Finding, Remedy, drifted, requested, space::relief},
+        findings::{Finding, Remedy, drifted, requested, space::space_remedy},
         names,
         render::files::fingerprint,
         state::{
@@ -40,8 +40,8 @@ pub(super) fn running(
         let started_with = manifest.map(|manifest| manifest.started_with);
         let options_changed =
             started_with.is_some_and(|hash| hash != fingerprint(desired, key, node));
-        let is_another = state.runs_other_version(key);
-        restart_finding(desired, host, unit, &name, options_changed, is_another)
+        let runs_other_version = state.runs_other_version(key);
+        restart_finding(desired, host, unit, &name, options_changed, runs_other_version)
     });
     let corrupt = verdict(state).and_then(|verdict| verdict.drift(key));
     found.extend(corrupt.map(|sentence| drifted(sentence.to_owned(), Remedy::Rebuild)));
@@ -73,12 +73,12 @@ pub(super) fn running(
     let file = host.files.get(&format!("/etc/systemd/system/{name}"));
     let is_overridden = unit.is_some_and(|unit| drop_in::overriding(unit, file).is_some());
     // A member that denies the request may still be healthy.
-    let refuses = host.etcd.as_ref().is_some_and(EtcdFact::hides_status);
-    if let Some(relief) = relief(state, key) {
-        let sentence = relief.sentence(desired, key);
-        found.push(drifted(sentence, Remedy::Relieve(relief)));
+    let hides_status = host.etcd.as_ref().is_some_and(EtcdFact::hides_status);
+    if let Some(space_remedy) = space_remedy(state, key) {
+        let sentence = space_remedy.sentence(desired, key);
+        found.push(drifted(sentence, Remedy::FreeSpace(space_remedy)));
     }
-    if !state.is_healthy(key) && !refuses && !is_overridden && can_attribute_failure(state) {
+    if !state.is_healthy(key) && !hides_status && !is_overridden && can_attribute_failure(state) {
         let answers = match state.member(key) {
             Some(_) => "has no quorum",
             None => "is not responding",
@@ -97,24 +97,24 @@ fn restart_finding(
     unit: &UnitFact,
     name: &str,
     options_changed: bool,
-    runs_another: bool,
+    runs_other_version: bool,
 ) -> Option<Finding> {
     let path = format!("{}/etcd", names::binaries(&desired.version));
     let binary = host.files.get(&path);
     // A restart does not help if a drop-in overrides the command.
     let file = host.files.get(&format!("/etc/systemd/system/{name}"));
     let is_overridden = drop_in::overriding(unit, file).is_some();
-    let runs_other = !is_overridden
+    let runs_other_binary = !is_overridden
         && binary.is_some_and(|binary| {
             !unit.executable_sha256.is_empty() && unit.executable_sha256 != binary.recorded_sha256
         });
-    if runs_other {
+    if runs_other_binary {
         let sentence = format!("{name} is not running the installed binary");
         return Some(drifted(sentence, Remedy::Restart));
     }
     // The binary is replaced before the restart.
     let binary_changes = !is_overridden
-        && (runs_another
+        && (runs_other_version
             || archive_mismatch(Project::Etcd, &desired.version, host, &desired.archives)
                 .is_some());
     (options_changed || binary_changes).then(|| requested(Remedy::Restart))

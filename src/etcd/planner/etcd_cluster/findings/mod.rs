@@ -22,7 +22,7 @@ use crate::{
     config::node::Node,
     etcd_cluster::{
         change::Desired,
-        findings::space::Relief,
+        findings::space::SpaceRemedy,
         names,
         render::{
             files::InitialState,
@@ -67,7 +67,7 @@ pub(crate) enum Remedy {
     Restart,
     Rejoin,
     Await,
-    Relieve(Relief),
+    FreeSpace(SpaceRemedy),
     Relocate,
     Rebuild,
     Finish,
@@ -144,9 +144,9 @@ impl<'a> Findings<'a> {
     }
 }
 
-/// What a certificate must be good for. Each level includes the ones before it.
+/// The requirements that a certificate must meet. Each level includes the ones before it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Fitness {
+pub(crate) enum CertificateLevel {
     /// The member can start with it and it is valid now, whatever names and issuer it has.
     Loadable,
     /// It has the name that others use for the member.
@@ -160,13 +160,13 @@ pub(crate) fn has_certificate(
     state: &ClusterState<'_>,
     key: &NodeKey,
     role: Role,
-    fitness: Fitness,
+    level: CertificateLevel,
 ) -> bool {
     let desired = running_config(state, key);
-    state.host(key).is_some_and(|host| match fitness {
-        Fitness::Loadable => certificates::loadable(&desired, key, host, role).is_some(),
-        Fitness::Intact => certificates::intact(&desired, key, host, role).is_some(),
-        Fitness::Accepted => certificates::is_accepted(&desired, key, host, role),
+    state.host(key).is_some_and(|host| match level {
+        CertificateLevel::Loadable => certificates::loadable(&desired, key, host, role).is_some(),
+        CertificateLevel::Intact => certificates::intact(&desired, key, host, role).is_some(),
+        CertificateLevel::Accepted => certificates::is_accepted(&desired, key, host, role),
     })
 }
 

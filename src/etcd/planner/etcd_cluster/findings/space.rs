@@ -22,7 +22,7 @@ const MIN_RECLAIM_PERCENT: u64 = 20;
 
 /// The remedy for a full database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Relief {
+pub(crate) enum SpaceRemedy {
     /// Its database is full, and includes earlier revisions.
     Compact,
     /// The database file contains reclaimable space.
@@ -31,7 +31,7 @@ pub(crate) enum Relief {
     Disarm,
 }
 
-impl Relief {
+impl SpaceRemedy {
     /// The drift sentence.
     pub(crate) fn sentence(self, desired: &Desired, key: &NodeKey) -> String {
         let member = names::member(&desired.name, key);
@@ -54,7 +54,7 @@ impl Relief {
 
 /// The next action for a member whose database is full, or was when the alarm was raised. There is
 /// none if live keys fill it.
-pub(crate) fn relief(state: &ClusterState<'_>, key: &NodeKey) -> Option<Relief> {
+pub(crate) fn space_remedy(state: &ClusterState<'_>, key: &NodeKey) -> Option<SpaceRemedy> {
     let etcd = state.member(key)?;
     let has_room = |bytes: u64| bytes > 0 && !is_nearly_full(state.desired, bytes);
     let mut alarms = raised(state);
@@ -62,8 +62,8 @@ pub(crate) fn relief(state: &ClusterState<'_>, key: &NodeKey) -> Option<Relief> 
     let size = etcd.database_size_bytes;
     let used = etcd.database_used_bytes;
     if !has_room(size) {
-        // A member updates its figure at its next commit, which the alarm can postpone
-        // indefinitely. All have the same keys.
+        // A member updates its used size at its next commit, which the alarm can postpone
+        // indefinitely. All members have the same keys, so the lowest value is used.
         let voters =
             state.statuses().filter(|etcd| !alarms.is_empty() && etcd.health().is_healthy());
         let used = voters
@@ -71,19 +71,19 @@ pub(crate) fn relief(state: &ClusterState<'_>, key: &NodeKey) -> Option<Relief> 
             .filter(|bytes| *bytes > 0)
             .fold(used, u64::min);
         if !alarms.is_empty() && !has_room(used) && etcd.has_history {
-            return Some(Relief::Compact);
+            return Some(SpaceRemedy::Compact);
         }
         // Without an alarm, defragment only if it reclaims enough and cannot block the plan.
         let is_worthwhile = size.saturating_sub(used)
             >= state.desired.quota_bytes() / 100 * MIN_RECLAIM_PERCENT
             && may_disrupt(state, key).is_ok();
         let is_due = has_room(used) && (!alarms.is_empty() || is_worthwhile);
-        return is_due.then_some(Relief::Defragment);
+        return is_due.then_some(SpaceRemedy::Defragment);
     }
     // An alarm outlives the removal of the member that raised it.
     let answers = |id: u64| state.statuses().any(|etcd| etcd.member_id == id);
-    let is_raiser = alarms.iter().any(|(id, _)| *id == etcd.member_id || !answers(*id));
-    is_raiser.then_some(Relief::Disarm)
+    let must_disarm = alarms.iter().any(|(id, _)| *id == etcd.member_id || !answers(*id));
+    must_disarm.then_some(SpaceRemedy::Disarm)
 }
 
 pub(crate) fn defragment(desired: &Desired, key: &NodeKey) -> Step {

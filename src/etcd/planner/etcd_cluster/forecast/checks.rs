@@ -9,7 +9,7 @@ use crate::{
     config::node::NODES,
     etcd_cluster::{
         change::Desired,
-        findings::space::relief,
+        findings::space::space_remedy,
         forecast::stages::{StageWalks, Walk},
         plan::Plan,
         spec::config::Config,
@@ -127,7 +127,7 @@ fn needs_root_role(view: &View<Desired>, state: &ClusterState<'_>, plan: &Plan) 
         Step::PromoteLearner { node, .. } => !matches!(state.standing(node), Standing::Voter(_)),
         // A defragmentation that becomes due only after a repair must not block that repair.
         Step::Defragment { node, .. } => {
-            view.desired.change.operation.is_some() || relief(state, node).is_some()
+            view.desired.change.operation.is_some() || space_remedy(state, node).is_some()
         }
         Step::AddLearner { .. }
         | Step::RemoveMember { .. }

@@ -4,7 +4,7 @@ use formats::pki::role::Role;
 
 use crate::{
     etcd_cluster::{
-        findings::{Findings, Fitness, Remedy, has_certificate},
+        findings::{CertificateLevel, Findings, Remedy, has_certificate},
         phases::{
             draft::Draft,
             members::{
@@ -46,7 +46,7 @@ pub(crate) fn defer_peer_certificates(state: &ClusterState<'_>, plan: &mut Draft
     if state.desired.is_reissuing() && findings.nodes().any(|key| findings.needs_restart(key)) {
         plan.retain_findings(|key, remedy| {
             remedy != Remedy::Issue(Role::Peer)
-                || !has_certificate(state, key, Role::Peer, Fitness::Intact)
+                || !has_certificate(state, key, Role::Peer, CertificateLevel::Intact)
         });
     }
 }
@@ -63,7 +63,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
             issue_certificates(key, &[Role::Server, Role::Client], plan);
             // The member cannot start without a peer certificate. The new one also has its previous
             // names.
-            if !has_certificate(state, key, Role::Peer, Fitness::Loadable) {
+            if !has_certificate(state, key, Role::Peer, CertificateLevel::Loadable) {
                 issue_certificates(key, &[Role::Peer], plan);
             }
         }

@@ -48,7 +48,7 @@ pub fn subject(desired: &Desired, key: &NodeKey, role: Role, sources: &[String])
     let admin_user = if role == Role::Client { desired.admin_user.clone() } else { None };
     let common_name = admin_user.unwrap_or_else(|| common_name(&desired.name, role));
     let mut sans = vec![admitted(desired, role)];
-    // Name constraints rarely permit these.
+    // Name constraints rarely permit the aliases.
     let mut aliases = Vec::new();
     match role {
         // etcd compares a peer's remote address with its IP SANs (`listener_tls.go`). The host's

@@ -50,11 +50,11 @@ pub fn files(
     // Members that join a running cluster must never start one, for example if their hosts reboot
     // first.
     let phase = if desired.migration.joins() { InitialState::Existing } else { phase };
-    files_among(desired, &desired.initial_cluster(), key, node, phase)
+    files_with_initial_cluster(desired, &desired.initial_cluster(), key, node, phase)
 }
 
 /// Like [`files`], with `initial` as the value of `initial-cluster`.
-fn files_among(
+fn files_with_initial_cluster(
     desired: &Desired,
     initial: &str,
     key: &NodeKey,
@@ -111,7 +111,7 @@ pub fn files_to_join(state: &ClusterState<'_>, key: &NodeKey, node: &Node) -> Ve
         urls.map(|url| format!("old-{:x}={url}", member.id))
     });
     let initial = entries.chain(former).chain(old).collect::<Vec<_>>().join(",");
-    files_among(desired, &initial, key, node, InitialState::Existing)
+    files_with_initial_cluster(desired, &initial, key, node, InitialState::Existing)
 }
 
 fn configuration(
@@ -129,7 +129,7 @@ fn configuration(
     line(&mut text, "initial-cluster-token", &quote(&desired.token()));
     let state = if phase == InitialState::New { "new" } else { "existing" };
     line(&mut text, "initial-cluster-state", state);
-    for (name, value) in top(desired, key, node) {
+    for (name, value) in top_level_options(desired, key, node) {
         line(&mut text, &name, &value);
     }
     for (block, values) in tls(desired, key) {
@@ -147,7 +147,7 @@ pub(crate) fn effective(desired: &Desired, key: &NodeKey, node: &Node) -> BTreeM
     let nested = tls(desired, key).into_iter().flat_map(|(block, values)| {
         values.into_iter().map(move |(name, value)| (format!("{block}.{name}"), value))
     });
-    top(desired, key, node).into_iter().chain(nested).collect()
+    top_level_options(desired, key, node).into_iter().chain(nested).collect()
 }
 
 /// SHA-256 of the effective options. Directories are excluded, because a restart does not change
@@ -183,7 +183,7 @@ fn line(text: &mut String, name: &str, value: &str) {
     let _ = writeln!(text, "{name}: {value}");
 }
 
-fn top(desired: &Desired, key: &NodeKey, node: &Node) -> Vec<(String, String)> {
+fn top_level_options(desired: &Desired, key: &NodeKey, node: &Node) -> Vec<(String, String)> {
     let loopback = address::loopback(node.address).to_string();
     let own = node.address.to_string();
     // The helper uses the last URL that a member listens on.

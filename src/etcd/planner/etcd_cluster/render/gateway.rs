@@ -36,8 +36,8 @@ impl GatewayFiles {
     }
 
     /// The paths, if the member uses the files. While it still accepts the certificates of a
-    /// previous tool, it checks no names, and the gateway works without them. So it does if clients
-    /// need no certificate.
+    /// previous tool, it checks no names, and the gateway works without them. The same applies if
+    /// clients need no certificate.
     pub(crate) fn in_use(desired: &Desired, key: &NodeKey) -> Option<Self> {
         desired.access().has_gateway_identity().then(|| Self::paths(desired, key))
     }

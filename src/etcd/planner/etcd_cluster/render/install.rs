@@ -44,7 +44,7 @@ pub fn queries(desired: &Desired, key: &NodeKey) -> Vec<Query> {
 }
 
 /// Drops the default `data_dir` from `items` if it belongs to an old member of a migration.
-pub fn spare_old_directory(
+pub fn skip_old_member_data_dir(
     desired: &Desired,
     observed: &Observed,
     key: &NodeKey,
@@ -109,9 +109,9 @@ pub fn written(desired: &Desired, key: &NodeKey, phase: InitialState) -> Vec<Ite
     let configured = units(desired, key).into_iter().map(|(unit, target)| Item::Link {
         path: format!("/etc/systemd/system/{target}.wants/{unit}"),
         target: format!("/etc/systemd/system/{unit}"),
-        is_courtesy: false,
+        is_convenience: false,
     });
-    // First, because only the member's unit shows that there is a proxy.
+    // The proxy is removed first, because only the member's unit shows that there is a proxy.
     let proxy = Item::Absent(unit_path(&names::proxy_unit(&desired.name, key)));
     let items = [proxy].into_iter().chain(gateway::prerequisites(desired, key));
     let items = items.chain(files.map(Item::File)).chain(configured);

@@ -109,7 +109,7 @@ pub(crate) fn layout(
     let member_files = files(desired, key, &desired.nodes[key], phase);
     layout.add(Part::MemberFiles, member_files.into_iter().map(member_file));
     if desired.defragmentation_hour.is_none() {
-        // It may remain from an earlier configuration.
+        // The timer may remain from an earlier configuration.
         let [timer, _] = defragmentation::units(name);
         layout.observe([unit_path(&timer)]);
     }
@@ -127,7 +127,7 @@ fn root_links(desired: &Desired) -> [Entry; 3] {
     ["root_ca.crt", "peer-ca.crt", "client-ca.crt"].map(|name| {
         let path = format!("{}/{name}", desired.directories.certificates);
         let entry = Entry::at(&path).rule(Rule::NotDeleted);
-        entry.installs(Item::Link { path, target: desired.trusted_path(), is_courtesy: true })
+        entry.installs(Item::Link { path, target: desired.trusted_path(), is_convenience: true })
     })
 }
 

@@ -43,8 +43,9 @@ pub(crate) fn has_ownership_mismatch(state: &ClusterState<'_>, key: &NodeKey) ->
     let name = names::unit(&state.desired.name, key);
     let unit = state.host(key).and_then(|host| host.units.get(&name));
     let expected = running_config(state, key);
-    let is_another = unit.is_some_and(|unit| !unit.user.is_empty() && unit.user != expected.user);
-    is_another && !state.is_healthy(key)
+    let has_other_user =
+        unit.is_some_and(|unit| !unit.user.is_empty() && unit.user != expected.user);
+    has_other_user && !state.is_healthy(key)
 }
 
 /// The configuration that currently applies to a node's host. A member keeps its previous user,
@@ -52,24 +53,24 @@ pub(crate) fn has_ownership_mismatch(state: &ClusterState<'_>, key: &NodeKey) ->
 /// data and keys at once.
 pub fn running_config<'a>(state: &ClusterState<'a>, key: &NodeKey) -> Cow<'a, Desired> {
     let former = state.host(key).and_then(|host| former_user(state.desired, key, host));
-    let has_arrived =
-        state.desired.change.former_places.contains_key(key) && has_arrived(state, key);
+    let started_with_desired_options = state.desired.change.former_places.contains_key(key)
+        && started_with_desired_options(state, key);
     let located = state.located(key);
-    if former.is_none() && !has_arrived {
+    if former.is_none() && !started_with_desired_options {
         return located;
     }
     let mut now = located.into_owned();
     if let Some(user) = former {
         user.clone_into(&mut now.user);
     }
-    if has_arrived {
+    if started_with_desired_options {
         now.change.former_places.remove(key);
     }
     Cow::Owned(now)
 }
 
-/// Whether a member has been restarted with its configured addresses.
-pub(crate) fn has_arrived(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+/// Whether a member has been restarted with its configured options, including its addresses.
+pub(crate) fn started_with_desired_options(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     let expected = fingerprint(state.desired, key, &state.desired.nodes[key]);
     let manifest = state.manifest(key);
     manifest.is_some_and(|manifest| manifest.started_with == expected)
@@ -77,7 +78,7 @@ pub(crate) fn has_arrived(state: &ClusterState<'_>, key: &NodeKey) -> bool {
 
 /// The members that may be why there is no quorum: their peers expect them at a new address, but
 /// they have not been restarted with it.
-pub(crate) fn halfway_moved<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
+pub(crate) fn awaiting_restart_at_new_address<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
     let desired = state.desired;
     if state.members().is_some() {
         return Vec::new();
@@ -88,7 +89,7 @@ pub(crate) fn halfway_moved<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
         former.is_some_and(|former| former.peer_url != url)
             && state.is_recorded_peer_url(key, &url)
             && state.has_data(key)
-            && !has_arrived(state, key)
+            && !started_with_desired_options(state, key)
     };
     state.nodes().filter(is_halfway).collect()
 }

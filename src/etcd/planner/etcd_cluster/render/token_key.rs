@@ -5,7 +5,9 @@
 use std::cmp::Reverse;
 
 use crate::{
-    etcd_cluster::{names, render::running::has_arrived, state::cluster::ClusterState},
+    etcd_cluster::{
+        names, render::running::started_with_desired_options, state::cluster::ClusterState,
+    },
     name::NodeKey,
     observation::facts::FileFact,
 };
@@ -31,9 +33,10 @@ pub fn token_key_action(state: &ClusterState<'_>, key: &NodeKey) -> TokenKeyActi
     }
     // Timers also connect to other members, and the helper refuses to disable authentication while
     // it has the key.
-    let is_closed =
-        |key: &NodeKey| has_arrived(state, key) && state.is_password_only(key) == Some(false);
-    if file(state, key).is_some() && state.nodes().all(is_closed) {
+    let requires_certificates = |key: &NodeKey| {
+        started_with_desired_options(state, key) && state.is_password_only(key) == Some(false)
+    };
+    if file(state, key).is_some() && state.nodes().all(requires_certificates) {
         TokenKeyAction::Remove
     } else {
         TokenKeyAction::Keep

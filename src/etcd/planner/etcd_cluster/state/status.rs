@@ -105,8 +105,8 @@ pub(crate) fn raised(state: &ClusterState<'_>) -> BTreeSet<(u64, Alarm)> {
 
 /// Names the member that raised an alarm.
 pub(crate) fn alarm_source(state: &ClusterState<'_>, id: u64) -> String {
-    let is_it = |key: &&NodeKey| state.member(key).is_some_and(|etcd| etcd.member_id == id);
-    let node = state.nodes().find(is_it);
+    let has_id = |key: &&NodeKey| state.member(key).is_some_and(|etcd| etcd.member_id == id);
+    let node = state.nodes().find(has_id);
     node.map_or_else(|| format!("member {id:x}"), |key| state.desired.label(key))
 }
 
@@ -131,7 +131,7 @@ pub(crate) fn why_not_healthy(state: &ClusterState<'_>, key: &NodeKey) -> String
             }
             Some(_) | None => {
                 let unit = host.units.get(&names::unit(&desired.name, key));
-                format!("{label} is not responding{}", drop_in::because(unit))
+                format!("{label} is not responding{}", drop_in::cause_suffix(unit))
             }
         },
     }

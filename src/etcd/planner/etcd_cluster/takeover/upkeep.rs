@@ -7,7 +7,7 @@ use model::Diagnostics;
 use crate::{
     etcd_cluster::{
         change::Desired,
-        render::running::has_arrived,
+        render::running::started_with_desired_options,
         spec::{
             config::Config,
             trust::{self, Trust},
@@ -154,7 +154,7 @@ fn stale_pairs(state: &ClusterState<'_>, key: &NodeKey, origin: &Origin) -> Vec<
     if state.desired.trust == Trust::Both {
         // A member needs its copies until its restart, which may have to wait for its own vote. If
         // an original certificate or key is missing, only that restart can repair it.
-        let is_needed = state.has_data(key) && !has_arrived(state, key);
+        let is_needed = state.has_data(key) && !started_with_desired_options(state, key);
         if is_needed && copies.iter().all(|(_, pair)| original(pair).is_some() && has_key(pair)) {
             found.extend(copies.iter().filter_map(|(stem, _)| missing(host, stem)));
         }

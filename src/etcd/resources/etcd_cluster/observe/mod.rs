@@ -53,7 +53,8 @@ impl Departed {
             let is_unreachable = matches!(known.hosts.get(&former.key), Some(Fact::Unknown(_)));
             match state.departure(former) {
                 Departure::Removed => departed.removed.push(former.client_url.clone()),
-                // Of several, one that returns may be needed for the removal of another.
+                // If there are several former members, one that returns may be needed for the
+                // removal of another.
                 Departure::Unhealthy if is_unreachable && desired.change.former.len() == 1 => {
                     departed.down.push(former.client_url.clone());
                 }
@@ -104,13 +105,13 @@ pub(super) async fn refresh(
 ) -> (Facts, Vec<HostError>) {
     let probes = Probes { departed: &Departed::default(), ca: true, commits: false };
     let started = Instant::now();
-    let (facts, troubles) = loop {
+    let (facts, failures) = loop {
         // An unreachable host delays the result, so what counts is when the members were queried.
         let waited = started.elapsed();
-        let (facts, troubles) = Box::pin(with_probes(hosts, desired, limit, probes)).await;
+        let (facts, failures) = Box::pin(with_probes(hosts, desired, limit, probes)).await;
         let observed = Observed::of(facts);
         if waited >= election_wait(desired, &observed).min(limit) {
-            break (observed.hosts, troubles);
+            break (observed.hosts, failures);
         }
         sleep(Duration::from_secs(1)).await;
     };
@@ -118,7 +119,7 @@ pub(super) async fn refresh(
     if are_needed(&ClusterState::new(desired, &observed)) {
         Box::pin(copies::add(hosts, desired, &mut observed, Buckets::Listed)).await;
     }
-    (observed.hosts, troubles)
+    (observed.hosts, failures)
 }
 
 async fn with_probes(
@@ -127,19 +128,19 @@ async fn with_probes(
     limit: Duration,
     probes: Probes<'_>,
 ) -> (Facts, Vec<HostError>) {
-    let (facts, troubles) = of_nodes(hosts, desired, limit, probes).await;
+    let (facts, failures) = observe_nodes(hosts, desired, limit, probes).await;
     let observed = Observed::of(facts);
     let added = added(&ClusterState::new(desired, &observed));
     if added.is_empty() {
-        return (observed.hosts, troubles);
+        return (observed.hosts, failures);
     }
     // Their removal depends on their health, which the first round did not query.
     let mut desired = desired.clone();
     desired.change.former.extend(added);
-    Box::pin(of_nodes(hosts, &desired, limit, probes)).await
+    Box::pin(observe_nodes(hosts, &desired, limit, probes)).await
 }
 
-async fn of_nodes(
+async fn observe_nodes(
     hosts: &Hosts,
     desired: &Desired,
     limit: Duration,
@@ -166,9 +167,9 @@ async fn of_nodes(
         }
         request
     };
-    let (facts, troubles) = observe_hosts(hosts, &owner, limit, request).await;
+    let (facts, failures) = observe_hosts(hosts, &owner, limit, request).await;
     let mut observed = Observed::of(facts);
-    let again = |observed: &Observed, key: &NodeKey| {
+    let observe_again = |observed: &Observed, key: &NodeKey| {
         let mut request = request(key);
         request.files.extend(data(&observed.located(desired, key), key));
         let key = key.clone();
@@ -182,16 +183,16 @@ async fn of_nodes(
     for key in desired.nodes.keys() {
         if observed.is_on_other_disks(desired, key) {
             // Data that was not checked must not count as lost.
-            let fact = again(&observed, key)
+            let fact = observe_again(&observed, key)
                 .await
                 .unwrap_or_else(|| Fact::Unknown("it stopped responding".to_owned()));
             observed.hosts.insert(key.clone(), fact);
         }
     }
     add_old_members(hosts, desired, &mut observed, limit).await;
-    // Last, so that no member list is newer than this observation.
+    // This comes last, so that no member list is newer than this observation.
     for key in without_data(&ClusterState::new(desired, &observed)) {
-        if let Some(mut fact) = again(&observed, key).await {
+        if let Some(mut fact) = observe_again(&observed, key).await {
             if let (Fact::Known(now), Some(before)) = (&mut fact, observed.host(key)) {
                 now.old_members.clone_from(&before.old_members);
             }
@@ -199,7 +200,7 @@ async fn of_nodes(
         }
     }
     super::takeover::add_originals(hosts, desired, &mut observed, limit).await;
-    (observed.hosts, troubles)
+    (observed.hosts, failures)
 }
 
 /// Queries members again that an unfinished CA rotation or takeover has moved to other roots. The
@@ -240,7 +241,8 @@ pub(super) fn recorded_calls(desired: &Desired, key: &NodeKey) -> RecordedCalls 
     let mut observe =
         ObserveRequest { issuers: vec![desired.issuer.file_path()], ..request(desired, key) };
     observe.etcd.iter_mut().for_each(|query| query.lazy_alarms = true);
-    // It would reveal the settings of every etcd on the host, so a takeover stays unknown.
+    // Listing all processes would reveal the settings of every etcd on the host, so a takeover
+    // stays unknown.
     observe.all_processes = false;
     let users = ReadRbacRequest { etcd: Some(member(desired, key)) };
     RecordedCalls {
@@ -336,7 +338,7 @@ pub(super) fn leftover(reach: &Reach) -> ObserveRequest {
 
 /// The request before a creation. It also probes peer connectivity, since no member is listening
 /// yet that the probe could disturb.
-pub(super) fn first(desired: &Desired, key: &NodeKey) -> ObserveRequest {
+pub(super) fn before_creation(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     ObserveRequest {
         dials: peer_ports(desired, key),
         firewall_address: desired.nodes[key].address.to_string(),
@@ -395,7 +397,7 @@ pub(super) fn access(paths: Vec<String>, user: &str) -> ObserveRequest {
 }
 
 /// Queries whether the members' new ports are free, and whether their names resolve.
-pub(super) fn places(desired: &Desired, key: &NodeKey) -> ObserveRequest {
+pub(super) fn ports_and_names(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     ObserveRequest {
         ports: desired.ports().into_iter().map(u32::from).collect(),
         names: desired.peer_names(key),

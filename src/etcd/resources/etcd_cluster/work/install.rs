@@ -21,7 +21,7 @@ impl ClusterWork<'_> {
         let root = self.root.get_or_try_init(|| self.find_root()).await?;
         let desired = &*self.current_configuration(key);
         let mut items = cluster::prepared(desired, key, root);
-        cluster::spare_old_directory(
+        cluster::skip_old_member_data_dir(
             desired,
             &lock_ignoring_poison(&self.last_observed),
             key,

@@ -143,7 +143,7 @@ impl<'a> ClusterWork<'a> {
     }
 
     fn request(&self, items: Vec<Item>) -> EnsureRequest {
-        requests::writing(self.desired, items, None)
+        requests::ensure_request(self.desired, items, None)
     }
 
     async fn ensure(&self, key: &NodeKey, items: Vec<Item>) -> Result<Ensure, HostError> {

@@ -70,7 +70,7 @@ async fn update_records(job: &Job<'_, EtcdCluster>, observed: &Observed) {
     };
     let manifests = updated_records(before, job.desired, observed);
     let writes = manifests.into_iter().map(|(key, manifest)| async move {
-        let request = requests::writing(job.desired, Vec::new(), Some(manifest.to_json()));
+        let request = requests::ensure_request(job.desired, Vec::new(), Some(manifest.to_json()));
         if let Err(error) = requests::ensure(&job.target.hosts, &key, request).await {
             tracing::warn!(
                 error = chain(&error),

@@ -54,6 +54,6 @@ pub(super) async fn ensure(
     key: &NodeKey,
     items: Vec<Item>,
 ) -> Result<(), HostError> {
-    let request = requests::writing(job.desired, items, None);
+    let request = requests::ensure_request(job.desired, items, None);
     requests::ensure(&job.target.hosts, key, request).await.map(|_| ())
 }

@@ -59,7 +59,7 @@ pub(crate) struct Locked<'a> {
     /// How many nodes there are.
     nodes: usize,
     /// Whether the latest attempt obtained the lock on the hosts of all nodes.
-    is_everywhere: AtomicBool,
+    is_held_on_all_hosts: AtomicBool,
     /// Completed steps, which the next renewal adds to one host's audit log.
     steps: Mutex<Vec<String>>,
 }
@@ -144,7 +144,7 @@ impl<'a> Locked<'a> {
             token: new_id(),
             order: order.into_iter().map(|(_, key)| key.clone()).collect(),
             nodes: facts.len(),
-            is_everywhere: AtomicBool::new(false),
+            is_held_on_all_hosts: AtomicBool::new(false),
             steps: Mutex::default(),
         }
     }
@@ -154,7 +154,7 @@ impl<'a> Locked<'a> {
         lock_ignoring_poison(&self.steps).push(sentence);
     }
 
-    /// The same for a step, if it has changed something.
+    /// Logs a completed step, if it has changed something.
     pub(crate) fn log_done(&self, step: &impl Display, ensure: Ensure) {
         if ensure != Ensure::NotNeeded {
             self.log(format!("done: {step:#}"));
@@ -180,7 +180,7 @@ impl<'a> Locked<'a> {
 
     /// Requests the lock on all hosts concurrently, and fails if another run has it on one of them.
     async fn take_all(&self) -> Result<Taken, HostError> {
-        self.is_everywhere.store(false, Ordering::Relaxed);
+        self.is_held_on_all_hosts.store(false, Ordering::Relaxed);
         let answers = join_all(self.order.iter().map(|key| self.take(key, 0))).await;
         let mut taken = Taken::default();
         for answer in answers {
@@ -193,7 +193,7 @@ impl<'a> Locked<'a> {
                 Err(error) => return Err(error),
             }
         }
-        self.is_everywhere.store(taken.count == self.nodes, Ordering::Relaxed);
+        self.is_held_on_all_hosts.store(taken.count == self.nodes, Ordering::Relaxed);
         Ok(taken)
     }
 
@@ -224,7 +224,7 @@ impl<'a> Locked<'a> {
         &self,
         observe: impl Fn() -> F,
     ) -> Result<F::Output, HostError> {
-        if self.is_everywhere.load(Ordering::Relaxed) {
+        if self.is_held_on_all_hosts.load(Ordering::Relaxed) {
             return observe_during(self.renew(), observe).await;
         }
         // A concurrent observation would be discarded, and its success would restart the wait for

@@ -9,7 +9,7 @@ use crate::{
             draft::{Ca, Draft, Flow},
             members::update_peer_urls::peer_url_update,
         },
-        render::{proxy::has_proxy, running::has_arrived},
+        render::{proxy::has_proxy, running::started_with_desired_options},
         state::{
             cluster::ClusterState,
             network::peer_urls::{has_lost_address, outdated},
@@ -22,8 +22,8 @@ use crate::{
 /// The members that cannot be reached at their peer URLs, if no quorum exists without them.
 pub(crate) fn disconnected_members<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
     let with_data = state.nodes().filter(|key| state.has_data(key));
-    let (lost, others): (Vec<_>, Vec<_>) =
-        with_data.partition(|key| has_lost_address(state, key) && !has_arrived(state, key));
+    let (lost, others): (Vec<_>, Vec<_>) = with_data
+        .partition(|key| has_lost_address(state, key) && !started_with_desired_options(state, key));
     let may_have_quorum = state.desired.nodes.len() == 1
         || state.members().is_some()
         || !state.is_unavailable()

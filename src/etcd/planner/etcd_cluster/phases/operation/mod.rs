@@ -10,7 +10,7 @@ use crate::{
     etcd_cluster::{
         blocker::{Blocker, Location, Obstacle},
         change::{Desired, operation::Operation},
-        findings::{Fitness, Remedy, has_certificate, space::Relief},
+        findings::{CertificateLevel, Remedy, has_certificate, space::SpaceRemedy},
         phases::{
             draft::{Draft, Flow},
             recovery::restore,
@@ -146,12 +146,13 @@ fn conflicts(
         | Remedy::WriteAndRestart
         | Remedy::Restart => operation != Operation::Defragment,
         Remedy::Issue(role) => {
-            operation == Operation::Restart && !has_certificate(state, key, role, Fitness::Accepted)
+            operation == Operation::Restart
+                && !has_certificate(state, key, role, CertificateLevel::Accepted)
         }
         Remedy::InstallTmpfilesRule
         | Remedy::Enable
         | Remedy::Await
-        | Remedy::Relieve(_)
+        | Remedy::FreeSpace(_)
         | Remedy::Finish
         | Remedy::Claim => false,
     }
@@ -164,9 +165,9 @@ pub(crate) fn request(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     plan.retain_findings(|_, remedy| is_reissue && matches!(remedy, Remedy::Issue(_)));
     let remedy = match change.operation {
         Some(Operation::Restart) => Remedy::Restart,
-        Some(Operation::Defragment) => Remedy::Relieve(Relief::Defragment),
+        Some(Operation::Defragment) => Remedy::FreeSpace(SpaceRemedy::Defragment),
         Some(Operation::Compact) if change.completed_nodes.is_empty() => {
-            Remedy::Relieve(Relief::Compact)
+            Remedy::FreeSpace(SpaceRemedy::Compact)
         }
         Some(Operation::Compact | Operation::ReissueCertificates) | None => return,
     };

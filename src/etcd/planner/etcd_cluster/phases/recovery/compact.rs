@@ -1,7 +1,7 @@
 //! Compacts the history of a database that has reached its quota.
 
 use crate::etcd_cluster::{
-    findings::{Remedy, space::Relief},
+    findings::{Remedy, space::SpaceRemedy},
     phases::draft::Draft,
     state::cluster::ClusterState,
     step::Step,
@@ -11,7 +11,7 @@ use crate::etcd_cluster::{
 /// configured quota makes room.
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let findings = plan.findings();
-    let mut full = findings.nodes_with(Remedy::Relieve(Relief::Compact));
+    let mut full = findings.nodes_with(Remedy::FreeSpace(SpaceRemedy::Compact));
     if let Some(key) = full.find(|key| state.is_healthy(key)) {
         plan.push(Step::Compact { node: key.clone() });
         plan.refresh_findings();

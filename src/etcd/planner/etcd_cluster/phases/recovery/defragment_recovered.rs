@@ -13,7 +13,7 @@ use crate::{
     etcd_cluster::{
         findings::{
             Remedy,
-            space::{Relief, defragment, relief},
+            space::{SpaceRemedy, defragment, space_remedy},
         },
         phases::draft::Draft,
         state::{cluster::ClusterState, safety::may_disrupt},
@@ -32,14 +32,15 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let joining = planned(|step| matches!(step, Step::PromoteLearner { .. }));
     let defragmented = planned(|step| matches!(step, Step::Defragment { .. }));
     let staying = state.nodes().filter(|key| !plan.findings().has(key, Remedy::Rejoin));
-    let reliefs: Vec<Relief> = staying.filter_map(|key| relief(state, key)).collect();
-    let is_fragmented = reliefs.contains(&Relief::Defragment);
+    let remedies: Vec<SpaceRemedy> = staying.filter_map(|key| space_remedy(state, key)).collect();
+    let is_fragmented = remedies.contains(&SpaceRemedy::Defragment);
     let is_due = |key| match state.member(key) {
         _ if joining.contains(key) => is_fragmented,
-        Some(_) => relief(state, key) == Some(Relief::Defragment),
+        Some(_) => space_remedy(state, key) == Some(SpaceRemedy::Defragment),
         // If the others have room, this member may be the reason for the alarm.
         None => {
-            state.recovering().contains(key) && (is_fragmented || reliefs.contains(&Relief::Disarm))
+            state.recovering().contains(key)
+                && (is_fragmented || remedies.contains(&SpaceRemedy::Disarm))
         }
     };
     for key in state.nodes() {

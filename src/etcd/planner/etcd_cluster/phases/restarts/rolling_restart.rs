@@ -5,7 +5,7 @@ use crate::{
         blocker::{Blocker, Location},
         findings::{
             Findings, Remedy,
-            space::{Relief, defragment},
+            space::{SpaceRemedy, defragment},
         },
         phases::{
             draft::Draft,
@@ -27,7 +27,7 @@ use crate::{
     name::NodeKey,
 };
 
-const DEFRAGMENT: Remedy = Remedy::Relieve(Relief::Defragment);
+const DEFRAGMENT: Remedy = Remedy::FreeSpace(SpaceRemedy::Defragment);
 
 /// Restarts learners that run with outdated options, because they may never catch up.
 pub(crate) fn learners(state: &ClusterState<'_>, plan: &mut Draft<'_>) {

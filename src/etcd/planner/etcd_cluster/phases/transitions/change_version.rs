@@ -168,7 +168,8 @@ fn is_data_readable_by(state: &ClusterState<'_>, next: &Version) -> bool {
 /// The downgrade path through each minor version, newest first. A patch release that cannot run
 /// beside the next minor version is reached through the newest patch of its own minor version.
 fn downgrade_path(highest: &Version, desired: &Version) -> Vec<Version> {
-    let needs_newest_patch = version::line(desired).is_some_and(|line| desired.patch < line.leaves);
+    let needs_newest_patch =
+        version::line(desired).is_some_and(|line| desired.patch < line.min_patch_for_upgrade);
     let between = (desired.minor + u64::from(!needs_newest_patch)..highest.minor).rev();
     let newest = |minor| version::line(&Version::new(3, minor, 0)).map(Line::newest_version);
     between.filter_map(newest).chain([desired.clone()]).collect()
@@ -185,7 +186,7 @@ fn upgrade_path(lowest: &Version, highest: &Version, desired: &Version) -> Vec<V
         let needs_log_compaction = line.minor == LAST_MINOR_READING_V2_LOG
             && highest.minor == LAST_MINOR_READING_V2_LOG
             && path.is_empty();
-        if at.patch < line.leaves || needs_log_compaction {
+        if at.patch < line.min_patch_for_upgrade || needs_log_compaction {
             // A newer provider may have installed a patch release that this one does not know.
             path.push(line.newest_version().max(at.clone()));
         }

@@ -207,7 +207,7 @@ fn the_directory_of_an_old_member_keeps_its_mode() {
     assert_eq!(planned(&desired, &observed), "");
     let mut items = install::prepared(&desired, &node, "root");
     let all = items.len();
-    spare_old_directory(&desired, &observed, &node, &mut items);
+    skip_old_member_data_dir(&desired, &observed, &node, &mut items);
     assert_eq!(items.len(), all - 1);
     let finished = desired.with(|next| next.migration.endpoints.clear());
     assert!(planned(&finished, &observed).starts_with("prepare the host of node 1"));

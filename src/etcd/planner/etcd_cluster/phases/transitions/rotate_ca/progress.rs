@@ -10,7 +10,7 @@ use crate::{
             Desired,
             ca_rotation::{OVERLAP_BUNDLE_SUFFIX, Overlap, QuorumExceptions},
         },
-        findings::{Fitness, has_certificate},
+        findings::{CertificateLevel, has_certificate},
         state::cluster::ClusterState,
     },
     name::NodeKey,
@@ -91,7 +91,7 @@ fn runs_with_both_roots(state: &ClusterState<'_>, key: &NodeKey) -> bool {
 
 /// Whether a certificate of a member is missing, damaged or expired.
 fn lacks_certificate(state: &ClusterState<'_>, key: &NodeKey) -> bool {
-    !Role::ALL.into_iter().all(|role| has_certificate(state, key, role, Fitness::Intact))
+    !Role::ALL.into_iter().all(|role| has_certificate(state, key, role, CertificateLevel::Intact))
 }
 
 /// Reachable nodes that the first stage cannot restart, because it issues no certificates. The

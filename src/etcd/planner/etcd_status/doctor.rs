@@ -32,11 +32,11 @@ pub const SLOW_FSYNC_MS: u32 = 16;
 const MAX_CLOCK_SKEW_MS: i64 = 2_000;
 
 #[derive(Clone, Debug, Default)]
-pub struct Diagnosis {
+pub struct DoctorReport {
     /// Most severe first.
     pub problems: Vec<Problem>,
     pub checks: Vec<Check>,
-    /// For each cluster that has no quorum.
+    /// The recovery advice for each cluster that has no quorum.
     pub recoveries: Vec<Advice>,
 }
 
@@ -67,7 +67,7 @@ pub fn diagnose(
     observed: &Observed,
     dependents: &[Dependent],
     ca: Option<&Authority>,
-) -> Diagnosis {
+) -> DoctorReport {
     let state = &ClusterState::new(desired, observed);
     let mut problems: Vec<Problem> = ca.into_iter().flat_map(ca_problems).collect();
     let mut dependents = dependents.to_vec();
@@ -101,7 +101,7 @@ pub fn diagnose(
     problems.sort_by_key(|problem| std::cmp::Reverse(problem.health));
     let mut checks = checks(state, ca);
     checks.extend(dependents.iter().filter_map(|dependent| dependent.check.clone()));
-    Diagnosis { problems, checks, recoveries: Vec::new() }
+    DoctorReport { problems, checks, recoveries: Vec::new() }
 }
 
 /// Keeps one line of the drift that a recovery repairs anyway. After a reinstallation, a line for
@@ -180,21 +180,21 @@ fn hosts<'a>(
     keys.filter_map(|key| Some((key, observed.host(key)?)))
 }
 
-/// One finding for each relevant journal line of a failed member. The last one has the action.
+/// One problem for each relevant journal line of a failed member. The last one has the action.
 fn unit_failure(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<Problem> {
     let unit = names::unit(&desired.name, key);
     let log = host.units.get(&unit).map_or("", |unit| &unit.reason);
     let node = desired.label(key);
-    let finding = |line| {
+    let problem = |line| {
         Problem::new(ProblemKind::MemberUnhealthy, format!("{node}: {unit} logged: {line}"))
             .without_remedy()
     };
-    let mut findings: Vec<Problem> = log.lines().map(finding).collect();
-    if let Some(last) = findings.last_mut() {
+    let mut problems: Vec<Problem> = log.lines().map(problem).collect();
+    if let Some(last) = problems.last_mut() {
         let journal = format!("journalctl -u {unit} -n 50 --no-pager");
         last.action = Some(inspect(desired, key, journal));
     }
-    findings
+    problems
 }
 
 fn slow_disk(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Problem> {
@@ -232,7 +232,7 @@ fn stalled_member(state: &ClusterState<'_>, key: &NodeKey) -> Option<Problem> {
     })
 }
 
-/// They are warnings here, because the cluster serves without its CA.
+/// The CA's problems are only warnings here, because the cluster serves without its CA.
 fn ca_problems(ca: &Authority) -> impl Iterator<Item = Problem> {
     ca.problems.iter().map(|problem| {
         let mut problem = problem.prefixed(&format!("CA {}", ca.name));
