@@ -27,7 +27,7 @@ A snapshot | etcd/resources/backup/snapshot.rs | MAX_BYTES
 The manifest of a backup | core/store/catalogue.rs | MAX_MANIFEST_BYTES
 The users and roles | core/host/codec.rs | ANSWER_LIMIT
 The `.sha256` file | etcd/resources/restore/etcd_ansible.rs | MAX_CHECKSUM_FILE_BYTES
-An etcd-ansible backup | etcd/resources/restore/backup.rs | ENVELOPE
+An etcd-ansible backup | etcd/resources/restore/backup.rs | MAX_ENVELOPE_BYTES
 Objects in | core/store/bucket.rs | MAX_LISTED
 A release archive | etcd/resources/download/cache.rs | ARCHIVE_MIB
 A release archive, unpacked | node/install/archive.rs | LIMIT_MIB

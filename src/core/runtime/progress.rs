@@ -130,8 +130,8 @@ impl Progress {
     }
 
     /// Runs `call`, and meanwhile reports the progress that the helper records for `subject`, as
-    /// `progress_of` in `observe.proto` describes. It polls the helper only if a bar is shown or level
-    /// info is enabled.
+    /// `progress_of` in `observe.proto` describes. It polls the helper only if a bar is shown or
+    /// level info is enabled.
     pub async fn follow<T>(
         &self,
         node: &Node,

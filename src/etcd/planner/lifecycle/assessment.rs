@@ -1,9 +1,10 @@
 //! The plan of a creation or an update: its steps, consent, diagnostics and unknown values.
 //!
-//! A plan needs facts that no refresh has, but the planner does no I/O. So [`Update::mode`] returns
-//! what to observe, the provider adds its observations to the view in it, and [`Update::assess`]
-//! decides. For example, a change that adds node 4 takes [`UpdateMode::InPlace`], the provider
-//! probes that host, and the assessment announces the steps that join it.
+//! A plan needs facts that no refresh has, but the planner does no I/O. So [`Update::mode`]
+//! returns what to observe, the provider adds its observations to the view in it, and
+//! [`Update::assess`] decides. For example, a change that adds node 4 takes
+//! [`UpdateMode::InPlace`], the provider probes that host, and the assessment announces the steps
+//! that join it.
 
 use model::{Attr, AttributeName, Diagnostic, Diagnostics, Path};
 use planning::text::sentence;

@@ -19,7 +19,7 @@
 //!
 //! An empty machine under an unchanged `host` is `Rebuilt` if the configuration announces it with
 //! another `machine` or `host_key`. Its member is removed, and rejoins with a new ID. Without that
-//! announcement, its new SSH host key fails the plan. [`NodeChange`] has the table for the
+//! announcement, its new SSH host key fails the plan. [`MachineChange`] has the table for the
 //! settings.
 //!
 //! Core replaces machines before it updates the resources on them. So if `host` or `machine` is

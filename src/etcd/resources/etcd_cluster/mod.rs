@@ -75,7 +75,7 @@ impl Hosted for Config {
 
     fn check_configuration(config: &Self) -> Diagnostics {
         let mut diagnostics = issuer_handle::warn(&config.issuer.or_default());
-        diagnostics.extend_in(Config::RESTORE, config.restore.or_default().check());
+        diagnostics.extend_in(Self::RESTORE, config.restore.or_default().check());
         diagnostics
     }
 

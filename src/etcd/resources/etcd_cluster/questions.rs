@@ -49,7 +49,7 @@ pub(super) async fn query(
     for question in questions(stage, view) {
         match question {
             Question::Releases => {
-                check_releases_available(target, &view.observed.hosts, diagnostics).await
+                check_releases_available(target, &view.observed.hosts, diagnostics).await;
             }
             Question::Registration => {
                 view.answers.registered = find_registration(target, diagnostics).await;

@@ -41,12 +41,12 @@ impl Hosted for Config {
     fn check_configuration(config: &Self) -> Diagnostics {
         let mut diagnostics = Diagnostics::new();
         issuer_handle::check_fingerprint(
-            Config::RESTORE,
+            Self::RESTORE,
             &config.restore.or_default().root_fingerprint,
             &mut diagnostics,
         );
         diagnostics
-            .extend_in(Config::RESTORE, RestoreConfig::from(config.restore.or_default()).check());
+            .extend_in(Self::RESTORE, RestoreConfig::from(config.restore.or_default()).check());
         diagnostics
     }
 

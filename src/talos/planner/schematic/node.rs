@@ -323,5 +323,6 @@ fn expand_merge_keys(entries: Vec<(Node, Node)>) -> Result<Vec<(Node, Node)>, Pa
 
 fn same_key(left: &Node, right: &Node) -> bool {
     matches!((&left.kind, &right.kind),
-        (NodeKind::Scalar { text: left, .. }, NodeKind::Scalar { text: right, .. }) if left == right)
+        (NodeKind::Scalar { text: left, .. }, NodeKind::Scalar { text: right, .. })
+            if left == right)
 }

@@ -134,7 +134,8 @@ async fn reports_a_file_that_is_never_listed() {
         .await
         .expect_err("it is not listed");
     assert!(
-        matches!(error.kind(), ErrorKind::NotListed { volume_id } if volume_id == "resources:iso/x.iso"),
+        matches!(error.kind(), ErrorKind::NotListed { volume_id }
+            if volume_id == "resources:iso/x.iso"),
         "{}",
         describe(&error)
     );

@@ -81,7 +81,8 @@ pub(super) fn full_database(state: &ClusterState<'_>, key: &NodeKey) -> Option<P
 let quota = mebibytes(desired.quota_bytes());
         let host = &desired.nodes[key].host;
         let text = format!("the database on {host} uses {used} of its {quota} quota");
-        Problem::new(ProblemKind::DatabaseNearlyFull, text).at(attribute_of("quota-backend-bytes")).detail(
+        let problem = Problem::new(ProblemKind::DatabaseNearlyFull, text);
+        problem.at(attribute_of("quota-backend-bytes")).detail(
             "When the database reaches the quota, etcd rejects writes and raises a NOSPACE alarm.",
         )
     })
