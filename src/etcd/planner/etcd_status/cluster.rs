@@ -36,6 +36,9 @@ pub struct Cluster {
     pub healthy_members: usize,
     /// How many more voters can fail before the cluster loses quorum.
     pub tolerated_failures: usize,
+    /// The voters that belong to no node, such as the old members of a migration.
+    #[serde(skip)]
+    pub other_voters: OtherVoters,
     /// The node key of the leader, if there is one.
     pub leader: Option<String>,
     /// The distinct etcd versions that the members run.
@@ -56,6 +59,12 @@ pub struct Cluster {
     pub members: Vec<Member>,
     /// Most severe first.
     pub problems: Vec<Problem>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct OtherVoters {
+    pub total: usize,
+    pub healthy: usize,
 }
 
 /// The status of a member.
@@ -109,6 +118,7 @@ impl Cluster {
             health: Health::Ready,
             healthy_members: healthy,
             tolerated_failures: Quorum::of(voters.total()).spare(voters.healthy()).unwrap_or(0),
+            other_voters: OtherVoters { total: voters.others(), healthy: voters.healthy_others() },
             leader: leader.map(ToString::to_string),
             versions: versions.into_iter().map(str::to_owned).collect(),
             database_bytes: database_bytes.unwrap_or_default(),
@@ -125,6 +135,12 @@ impl Cluster {
         cluster.problems = sorted(problems);
         cluster.health = worst(&cluster.problems);
         cluster
+    }
+
+    /// How many of its members are healthy, and how many it has, including the other voters.
+    pub(super) fn healthy_of_total(&self) -> (usize, usize) {
+        let OtherVoters { total, healthy } = self.other_voters;
+        (self.healthy_members + healthy, self.members.len() + total)
     }
 
     /// `absent`, unless a host that could not be observed may know of a backup.

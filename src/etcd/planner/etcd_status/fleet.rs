@@ -52,19 +52,20 @@ impl Fleet {
         let worst = self.all_problems().into_iter().next();
         let is_critical = self.health == Health::Critical;
         let exposed = self.clusters.iter().filter(|cluster| {
-            cluster.tolerated_failures == 0
-                && (1..cluster.members.len()).contains(&cluster.healthy_members)
+            let (healthy, total) = cluster.healthy_of_total();
+            cluster.tolerated_failures == 0 && (1..total).contains(&healthy)
         });
         let exposed: Vec<&Cluster> = exposed.collect();
         let sentence = match exposed[..] {
             _ if is_critical => return worst,
             [] => return worst,
-            [one] => format!(
-                "{} tolerates no further failure: {} of {} members are healthy",
-                one.name,
-                one.healthy_members,
-                one.members.len()
-            ),
+            [one] => {
+                let (healthy, total) = one.healthy_of_total();
+                let name = &one.name;
+                format!(
+                    "{name} tolerates no further failure: {healthy} of {total} members are healthy"
+                )
+            }
             ref several => format!("{} clusters tolerate no further failure", several.len()),
         };
         let is_drained =

@@ -17,7 +17,7 @@ mod timestamp;
 pub use crate::problem::{Action, Health, Problem, ProblemKind};
 pub use authority::{Authority, Standby};
 pub use backups::{BackupListing, BackupRun, RecoveryWindow, StoredBackup};
-pub use cluster::{Cluster, Expiry, Member};
+pub use cluster::{Cluster, Expiry, Member, OtherVoters};
 pub use dependent::{Backup, Check, Dependent, RecoveryPoint};
 pub use doctor::{DoctorReport, SLOW_FSYNC_MS, advise, diagnose};
 pub use fleet::Fleet;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use futures::future::join_all;
-use planner::{etcd_status::Problem, lifecycle::read_only, observation::observed::Observed};
+use planner::{etcd_status::Dependent, lifecycle::read_only, observation::observed::Observed};
 
 use super::{
     access::{HostAccess, HostResults},
@@ -12,13 +12,13 @@ use super::{
 };
 use crate::etcd_cluster::{old_member_requests, store_old_members};
 
-/// Returns a problem if the read-only login cannot query them (see [`read_only::unknown`]).
+/// If the read-only login cannot query them, returns that problem with the cluster's ID.
 pub(super) async fn add_old_members(
     access: &HostAccess,
     ledgers: &HostResults,
     resource: &Resource,
     observed: &mut Observed,
-) -> Option<Problem> {
+) -> Option<(String, Dependent)> {
     let Desired::Cluster(desired) = &resource.desired else { return None };
     let mut calls = Vec::new();
     for (key, request) in old_member_requests(desired, observed) {
@@ -37,5 +37,7 @@ pub(super) async fn add_old_members(
             Err(_) => {}
         }
     }
-    read_only::unknown(&unreported, |key| &resource.nodes[key.as_str()].host)
+    let problem = read_only::unknown(&unreported, |key| &resource.nodes[key.as_str()].host)?;
+    let problems = vec![problem.prefixed("old members")];
+    Some((desired.id.clone(), Dependent { problems, ..Dependent::default() }))
 }

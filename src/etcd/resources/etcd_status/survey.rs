@@ -67,14 +67,12 @@ impl Survey {
             }
         }
         resources.extend(additional_resources(scope, &ledgers));
-        let (mut observed, mut unknown) = observe(access, &resources, &ledgers, depth).await;
+        let (mut observed, unknown) = observe(access, &resources, &ledgers, depth).await;
         let mut migrations = Vec::new();
         for (resource, observed) in resources.iter().zip(&mut observed) {
             migrations.push(migration::add_old_members(access, &ledgers, resource, observed));
         }
-        for (index, problem) in join_all(migrations).await.into_iter().enumerate() {
-            unknown.extend(problem.map(|problem| (index, problem)));
-        }
+        let unobserved_migrations = join_all(migrations).await;
         if !scope.is_stale {
             for (resource, observed) in scope.resources.iter().zip(&mut observed) {
                 resource.login.compare(&mut observed.hosts);
@@ -86,10 +84,11 @@ impl Survey {
             .enumerate()
             .map(|(index, one)| dependent_of(access, scope, one, unknown.get(&index), depth))
             .collect();
+        let dependents = join_all(dependents).await.into_iter();
         let mut unreachable_hosts = access.unreachable(&scope.hosts, &ledgers);
         unreachable_hosts.extend(hidden_owners(scope, &ledgers));
         Self {
-            dependents: join_all(dependents).await.into_iter().flatten().collect(),
+            dependents: dependents.chain(unobserved_migrations).flatten().collect(),
             resources,
             unreachable_hosts,
             unknown,

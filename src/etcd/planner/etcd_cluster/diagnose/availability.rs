@@ -157,7 +157,7 @@ pub(super) fn unhealthy_old_members(state: &ClusterState<'_>) -> Vec<Problem> {
     }
     let problem = |sentence| {
         Problem::new(ProblemKind::MemberUnhealthy, sentence)
-            .hint("It still counts toward quorum, and no apply starts it. Start it on its host.")
+            .hint("It still counts toward quorum, and no apply starts it. Check it on its host.")
     };
     old_cluster::unhealthy(state).into_iter().map(problem).collect()
 }

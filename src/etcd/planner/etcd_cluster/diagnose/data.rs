@@ -78,7 +78,7 @@ pub(super) fn full_database(state: &ClusterState<'_>, key: &NodeKey) -> Option<P
     let bytes = state.response(key)?.database_size_bytes;
     is_nearly_full(desired, bytes).then(|| {
         let used = mebibytes(bytes);
-let quota = mebibytes(desired.quota_bytes());
+        let quota = mebibytes(desired.quota_bytes());
         let host = &desired.nodes[key].host;
         let text = format!("the database on {host} uses {used} of its {quota} quota");
         let problem = Problem::new(ProblemKind::DatabaseNearlyFull, text);

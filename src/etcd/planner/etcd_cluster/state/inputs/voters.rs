@@ -118,6 +118,11 @@ impl Voters {
         all.filter(|is_healthy| **is_healthy).count()
     }
 
+    /// The voters that belong to no configured node.
+    pub(crate) fn others(&self) -> usize {
+        self.others.len()
+    }
+
     /// The healthy voters that belong to no configured node.
     pub(crate) fn healthy_others(&self) -> usize {
         self.others.values().filter(|is_healthy| **is_healthy).count()

@@ -3,6 +3,7 @@
 use formats::etcd::alarm::Alarm;
 
 use super::*;
+use crate::etcd_status::{Cluster, Fleet, Timestamp};
 use crate::lifecycle::on_hosts::OnHostsExt as _;
 use crate::{
     etcd_cluster::has_lost_quorum,
@@ -164,7 +165,7 @@ fn a_tls_fault_names_its_side_and_a_route() {
 #[test]
 fn the_fault_tolerance_in_the_status_counts_the_old_members() {
     let mut observed = joined();
-    let status = |observed: &Observed| crate::etcd_status::Cluster::new(&joining(), observed, &[]);
+    let status = |observed: &Observed| Cluster::new(&joining(), observed, &[]);
     assert_eq!(status(&observed).tolerated_failures, 2);
     assert_eq!(status(&observed).problems, []);
 
@@ -175,6 +176,10 @@ fn the_fault_tolerance_in_the_status_counts_the_old_members() {
     let sentences: Vec<_> = degraded.problems.iter().map(|problem| &problem.sentence).collect();
     assert_eq!(sentences.len(), 2, "{sentences:?}");
     assert!(sentences.iter().all(|sentence| joining().status(&observed).contains(*sentence)));
+
+    let fleet = Fleet::new(Timestamp(0), vec![degraded], Vec::new(), Vec::new());
+    let headline = fleet.headline().expect("a problem").sentence;
+    assert!(headline.ends_with("no further failure: 4 of 6 members are healthy"), "{headline}");
 }
 
 #[test]
