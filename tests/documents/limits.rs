@@ -29,13 +29,13 @@ The users and roles | core/host/codec.rs | ANSWER_LIMIT
 The `.sha256` file | etcd/resources/restore/etcd_ansible.rs | MAX_CHECKSUM_FILE_BYTES
 An etcd-ansible backup | etcd/resources/restore/backup.rs | MAX_ENVELOPE_BYTES
 Objects in | core/store/bucket.rs | MAX_LISTED
-A release archive | etcd/resources/download/cache.rs | ARCHIVE_MIB
+A release archive | etcd/resources/download/cache.rs | MAX_ARCHIVE_MIB
 A release archive, unpacked | node/install/archive.rs | LIMIT_MIB
 A Talos image | talos/resources/cache.rs | IMAGE_LIMIT_BYTES
 A request to the helper | core/host/node.rs | MESSAGE_LIMIT
 A response of the helper | core/host/codec.rs | ANSWER_LIMIT
 A certificate response | core/provisioner/http.rs | MAX_RESPONSE_BYTES
-A checksum file | etcd/resources/download/source.rs | TEXT_MIB
+A checksum file | etcd/resources/download/source.rs | MAX_TEXT_MIB
 A manifest from | talos/registry/tag.rs | MAX_MANIFEST_BYTES
 Metadata from | talos/resources/factory.rs | MAX_RESPONSE_BYTES
 A response of Proxmox | talos/proxmox/api/answer.rs | MAX_RESPONSE_BYTES";
