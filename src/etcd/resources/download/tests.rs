@@ -151,6 +151,7 @@ async fn reports_mirror_failures_and_leaves_no_files() {
     for (status, short, message, attempts) in [
         (404, 0, "does not exist", 1),
         (403, 0, "returned status 403", 1),
+        (429, 0, "returned status 429", 4),
         (503, 0, "returned status 503", 4),
         (200, 3, "failed", 4),
     ] {
