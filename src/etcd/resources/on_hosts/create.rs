@@ -32,10 +32,10 @@ use crate::{
 
 pub(super) async fn create<K: ResourceType>(
     setup: &Setup,
-    change: Change<K::Config>,
+    change: &Change<K::Config>,
 ) -> Outcome<K::Config> {
     // A failed creation stores nothing, so nothing is tainted.
-    try_create::<K>(setup, &change, None).await.unwrap_or_else(Outcome::absent)
+    try_create::<K>(setup, change, None).await.unwrap_or_else(Outcome::absent)
 }
 
 /// Creates a resource again under its ID, if the change declares all of its machines lost.

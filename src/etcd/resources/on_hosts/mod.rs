@@ -446,7 +446,7 @@ impl<K: ResourceType> Resource<K::Config> for HostResource<K> {
     fn create(&self, change: Change<K::Config>) -> BoxFuture<'_, Outcome<K::Config>> {
         Box::pin(async move {
             let setup = self.shared.get();
-            finish::<K>(&setup, &change, create::create::<K>(&setup, change.clone()).await).await
+            finish::<K>(&setup, &change, create::create::<K>(&setup, &change).await).await
         })
     }
 
