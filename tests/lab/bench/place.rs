@@ -78,9 +78,7 @@ impl<'a> Place<'a> {
         arguments: &[&str],
     ) -> Result<f64, Error> {
         let mut program = command::command(&[&self.provider.binary]);
-        program.current_dir(&self.directory).args(arguments).args(["--user", host.user()]);
-        program.arg("--identity").arg(host.private_key_file());
-        program.arg("--known-hosts").arg(host.known_hosts_file());
+        program.current_dir(&self.directory).args(arguments).args(host.login_arguments());
         let mut once = || {
             timed(|| {
                 command::output(&mut program)

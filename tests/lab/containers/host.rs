@@ -1,5 +1,6 @@
 //! A host of a lab.
 
+use std::ffi::OsString;
 use std::fs;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -130,6 +131,18 @@ impl Host {
     /// Host keys of all hosts of the lab, read from their roots and not from the network.
     pub fn known_hosts_file(&self) -> PathBuf {
         self.lab_directory.join("known_hosts")
+    }
+
+    /// The flags with which a subcommand of the provider binary logs in to this host.
+    pub(crate) fn login_arguments(&self) -> [OsString; 6] {
+        [
+            "--user".into(),
+            self.user().into(),
+            "--identity".into(),
+            self.private_key_file().into(),
+            "--known-hosts".into(),
+            self.known_hosts_file().into(),
+        ]
     }
 
     /// The file with the user's sudo password, if sudo requires one.

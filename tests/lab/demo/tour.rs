@@ -104,7 +104,6 @@ fn configure_etcdctl(runner: &Runner<'_>, host: &Host) -> Result<(), Error> {
 
 fn status(runner: &Runner<'_>, host: &Host) -> Result<String, Error> {
     let mut status = command(&[&runner.provider.binary]);
-    status.current_dir(runner.home.demo()).args(["status", "--user", host.user()]);
-    status.arg("--identity").arg(host.private_key_file());
-    Ok(command::output(status.arg("--known-hosts").arg(host.known_hosts_file()))?)
+    status.current_dir(runner.home.demo()).arg("status").args(host.login_arguments());
+    Ok(command::output(&mut status)?)
 }
