@@ -241,6 +241,23 @@ mod tests {
     }
 
     #[test]
+    fn a_new_host_counts_as_empty_unless_it_has_a_ca() {
+        let before = read(&config());
+        let mut moved = before.clone();
+        let node = moved.nodes.get_mut(&before.active).expect("the active node");
+        (node.host, node.address) = ("10.0.2.10".to_owned(), [10, 0, 2, 10].into());
+        let assumed = |new_host| {
+            let view = View::of(moved.clone(), observation_of(new_host));
+            let view = View { before: Some(before.clone()), ..view };
+            assumed_facts(&view).host(&before.active).cloned()
+        };
+        // A host that has the CA in its ledger would keep its facts even without a CA.
+        let with_ca = HostFacts { owner: None, ..host(&before) };
+        assert_eq!(assumed(with_ca.clone()), Some(with_ca));
+        assert_eq!(assumed(bare()), Some(HostFacts::default()));
+    }
+
+    #[test]
     fn drift_is_sorted_and_does_not_depend_on_the_time() {
         let desired = read(&config());
         let mut host = host(&desired);

@@ -117,9 +117,10 @@ mod tests {
     use crate::{
         etcd_cluster::{
             Desired,
-            fixture::{desired, host_mut, lose, observed, stop},
+            fixture::{desired, host_mut, lose, observed, stop, unit_mut},
+            names::DRAIN_UNIT,
         },
-        lifecycle::assessment::Update,
+        lifecycle::{assessment::Update, check::Stage},
     };
 
     fn upgraded(change: impl Fn(&mut Observed)) -> View<Desired> {
@@ -171,5 +172,22 @@ mod tests {
             step(&view.desired, &view.observed).is_some_and(|step| step.contains("on node 1;"))
         );
         assert!(!is_only_step(&upgraded(|facts| stop(facts, "3"))));
+    }
+
+    #[test]
+    fn a_drain_allows_the_repair_only_if_it_is_the_only_step() {
+        let drain = |facts: &mut Observed| {
+            let running = unit_mut(facts, "2").clone();
+            host_mut(facts, "2").units.insert(DRAIN_UNIT.to_owned(), running);
+        };
+        assert_eq!(Desired::check(Stage::Departure, &upgraded(drain)).0, []);
+        let with_stopped_member = upgraded(|facts| {
+            drain(facts);
+            stop(facts, "2");
+        });
+        let refusals = Desired::check(Stage::Departure, &with_stopped_member).0;
+        let [refusal] = refusals.as_slice() else { panic!("{refusals:?}") };
+        assert!(refusal.is_error(), "{refusal:?}");
+        assert!(refusal.summary.contains("10.0.1.12 is drained"), "{refusal:?}");
     }
 }
