@@ -165,3 +165,27 @@ impl RestoreConfig {
         diagnostics
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backup::access_key::AccessKey;
+
+    #[test]
+    fn names_the_missing_secrets_of_the_configured_blocks() {
+        let cause = |secret_access_key| {
+            let key = AccessKey { access_key_id: "id".into(), secret_access_key };
+            let source = RestoreSource {
+                s3: Attr::Known(S3Download { key: key.clone(), ..S3Download::default() }),
+                kms_credentials: Attr::Known(KmsDecryptKey { key }),
+                ..RestoreSource::default()
+            };
+            source.missing_secrets().cause()
+        };
+        let both = "restore.s3.secret_access_key, restore.kms_credentials.secret_access_key are \
+                    not set";
+        assert_eq!(cause(Attr::Null).as_deref(), Some(both));
+        assert_eq!(cause("secret".into()), None);
+        assert_eq!(RestoreSource::default().missing_secrets().cause(), None);
+    }
+}

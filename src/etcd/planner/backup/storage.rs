@@ -224,4 +224,23 @@ mod tests {
         assert_eq!(region("alias/backups").as_deref(), Some("eu-west-1"));
         assert_eq!(region("arn:aws:kms:us-west-2:111122223333:key/1"), None);
     }
+
+    #[test]
+    fn names_the_missing_secrets_of_the_configured_blocks() {
+        let cause = |secret: Attr<String>| {
+            let key = AccessKey { access_key_id: "id".into(), secret_access_key: secret.clone() };
+            let storage = Storage {
+                s3: Attr::Known(S3Upload { key: key.clone(), ..S3Upload::default() }),
+                kms_credentials: Attr::Known(KmsEncryptKey { key }),
+                passphrase: Attr::Known(Passphrase { value: secret }),
+                ..Storage::default()
+            };
+            storage.missing_secrets().cause()
+        };
+        let all = "s3.secret_access_key, kms_credentials.secret_access_key, passphrase.value are \
+                   not set";
+        assert_eq!(cause(Attr::Null).as_deref(), Some(all));
+        assert_eq!(cause("secret".into()), None);
+        assert_eq!(Storage::default().missing_secrets().cause(), None);
+    }
 }

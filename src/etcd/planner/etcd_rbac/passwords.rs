@@ -64,3 +64,28 @@ impl Config {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use model::Attr;
+
+    use super::*;
+    use crate::etcd_rbac::config::UserConfig;
+
+    #[test]
+    fn a_password_is_missing_only_if_a_step_or_a_restore_sets_it() {
+        let cause = |password: Attr<String>, steps: &[Step], is_restored| {
+            let user =
+                UserConfig { password, password_version: "1".into(), ..UserConfig::default() };
+            let user = [("app".to_owned(), user)].into_iter().collect();
+            Config { user, ..Config::default() }.missing_passwords(steps, is_restored).cause()
+        };
+        let set_password = |user: &str| [Step::SetPassword { user: user.to_owned() }];
+        let missing = Some("the password of user \"app\" is not set");
+        assert_eq!(cause(Attr::Null, &[], false), None);
+        assert_eq!(cause(Attr::Null, &set_password("other"), false), None);
+        assert_eq!(cause(Attr::Null, &set_password("app"), false).as_deref(), missing);
+        assert_eq!(cause(Attr::Null, &[], true).as_deref(), missing);
+        assert_eq!(cause("secret".into(), &set_password("app"), true), None);
+    }
+}
