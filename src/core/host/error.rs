@@ -587,3 +587,6 @@ impl Error {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;
