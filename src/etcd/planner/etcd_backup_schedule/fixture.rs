@@ -68,7 +68,7 @@ pub(super) fn validate(config: &Config) -> Vec<Diagnostic> {
     read(config).1.0
 }
 
-pub(super) fn desired() -> Desired {
+pub(crate) fn desired() -> Desired {
     read_valid(&config())
 }
 

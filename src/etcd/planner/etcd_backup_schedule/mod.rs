@@ -8,7 +8,7 @@ mod desired;
 mod diagnose;
 mod findings;
 #[cfg(test)]
-mod fixture;
+pub(crate) mod fixture;
 mod install;
 mod manifest;
 mod needs;

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use host::Patience;
-use model::{Diagnostics, Severity};
+use model::Diagnostics;
 use planner::{
     lifecycle::{
         check::Stage,
-        leave::{self, AsOf, OLDER_HELPER},
+        leave::{self, AsOf},
         on_hosts::{OnHosts, OnHostsExt as _, View},
     },
     observation::{facts::Fact, observed::Observed},
@@ -16,7 +16,7 @@ use planner::{
 use tf_plugin::provider::Change;
 
 use super::{
-    ResourceType, Target, attributes::Hosted as _, delete::remove_from_hosts, leave_command,
+    ResourceType, Target, attributes::Hosted as _, delete::remove_from_hosts,
     observe::PROBE_TIMEOUT,
 };
 use crate::{clock::now_ms, context::Context, remote::facts::from_response};
@@ -53,24 +53,7 @@ pub(super) async fn leave<K: ResourceType>(
         .await
         .unwrap_or_else(|found| found);
     for diagnostic in diagnostics.0.iter_mut().filter(|diagnostic| diagnostic.is_error()) {
-        if K::Desired::LEAVES_LAST {
-            diagnostic.severity = Severity::Warning;
-            let owner = desired.owner();
-            let command = leave::forgotten_command([(&*owner, desired.id())], AsOf(now_ms()));
-            diagnostic.add_line(&format!(
-                "That host is no longer needed. To remove what is left on it, run\n  sudo \
-                 {command}\n{OLDER_HELPER}"
-            ));
-        } else {
-            diagnostic.add_line(&format!(
-                "The host stays in the state, because it still has the {}. Repair it and apply \
-                 again. If it is beyond repair, power it off, set forget_unreachable = true, and \
-                 apply. New hosts are set up, but not in the state until then. To revert instead, \
-                 run this on each of them:\n  {}",
-                K::Desired::WHAT,
-                leave_command(desired)
-            ));
-        }
+        leave::explain_failure(diagnostic, desired, AsOf(now_ms()));
     }
     diagnostics
 }
