@@ -144,6 +144,10 @@ mod soak {
             let (refusal, address) = (apply()?, operator.address(host));
             refusal.expect_output(&format!("{summary} {address}"));
             assert!(!refusal.text.contains("Modifying..."), "{refusal}");
+            // A plan passes only while no reachable host has a copy, so this needs the last one.
+            if has_state && host == 2 {
+                expect_refusal_of_saved_plan(&operator, host)?;
+            }
             operator.on(host, hint(&refusal, "leave etcd_step_ca"))?;
         }
         let restore = apply()?;
@@ -152,6 +156,20 @@ mod soak {
         let register = operator.on(1, "cat $(find /etc/step-ca -name consumers.json)")?;
         assert!(register.contains(&operator.address(4)), "{register}");
         operator.production.site.down()
+    }
+
+    /// A former host of the CA is off during the plan, and returns before the apply.
+    fn expect_refusal_of_saved_plan(operator: &Operator, host: usize) -> Outcome {
+        let address = operator.address(host);
+        operator.host(host).kill()?;
+        let plan = operator.follow(&format!("tofu plan -no-color -target={CA} -out=saved.plan"))?;
+        plan.expect_ok();
+        plan.expect_output(&format!("Host {address} cannot be checked yet"));
+        operator.host(host).boot()?;
+        let refusal = operator.follow("tofu apply saved.plan")?;
+        assert!(!refusal.is_ok(), "{refusal}");
+        refusal.expect_output(&format!("An outdated copy of CA main is on {address}"));
+        Ok(())
     }
 
     #[test]
