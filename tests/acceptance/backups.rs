@@ -32,7 +32,7 @@ use property::assert_error;
 use tests::{
     Outcome, Site, Workdir,
     cluster::{Member, until, while_writing},
-    page::code,
+    page::{code, demo_code},
 };
 
 use crate::operations::nodes::on;
@@ -191,9 +191,8 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
             .contains("a temporary member served the data at revision 1, with all 0 keys")
     );
     let endpoint = format!("endpoint = \"{}\"\n prefix = \"etcd\"", bucket.endpoint());
-    let list = code(GUIDE, "## List the backups", "terraform")?
+    let list = demo_code(GUIDE, "## List the backups", "terraform")?
         .concat()
-        .replace("k8s", "demo")
         .replace("acme-etcd", bucket.name());
     site.write("list.tf", &list.replace("region = \"eu-central-1\"", &endpoint))?;
     let plan = site.plan()?;

@@ -55,6 +55,11 @@ impl Member<'_> {
     pub fn etcdctl(&self, arguments: &[&str]) -> Result<String, Box<dyn Error>> {
         self.etcdctl_as(self.cluster, arguments)
     }
+
+    /// Waits until the member serves a linearizable read, which requires a leader.
+    pub fn await_leader(&self) -> Result<(), Box<dyn Error>> {
+        until("there is a leader", || self.etcdctl(&["get", "key"]).is_ok())
+    }
 }
 
 /// Waits until a condition holds.

@@ -72,7 +72,7 @@ fn a_replaced_host_and_an_unmounted_disk_get_no_backup() -> Outcome {
     )?;
     site.apply()?.expect_ok();
     hosts[2].kill()?;
-    until("the others have a leader", || site.member(1).etcdctl(&["get", "key"]).is_ok())?;
+    site.member(1).await_leader()?;
     use_hosts([0, 1, 3])?;
     site.apply()?.expect_ok();
 

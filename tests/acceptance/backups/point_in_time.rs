@@ -12,7 +12,11 @@ use planner::{
     timestamp::rfc3339,
 };
 use serde_json::Value as Json;
-use tests::{Outcome, Site, cluster::until, page::code};
+use tests::{
+    Outcome, Site,
+    cluster::until,
+    page::{code, demo_code},
+};
 
 use super::{Age, GUIDE as BACKUP_GUIDE, filled, found, guide, log_in, schedule};
 
@@ -64,8 +68,8 @@ impl Scene {
 
     /// Saves a delta on a host, counted from 1, and returns once its time has passed.
     pub(crate) fn point(&self, host: usize) -> Result<Point, Box<dyn Error>> {
-        let command = code(GUIDE, "## Enable point-in-time recovery", "shell")?.concat();
-        let command = command.replace("sudo ", "").replace("k8s", "demo");
+        let command = demo_code(GUIDE, "## Enable point-in-time recovery", "shell")?.concat();
+        let command = command.replace("sudo ", "");
         let text = self.site.hosts()[host - 1].root_text(&["sh", "-ec", &command])?;
         let (revision, time) = text
             .strip_prefix("the recovery point is revision ")

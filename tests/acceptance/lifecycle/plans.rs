@@ -3,7 +3,7 @@
 use std::fs;
 
 use lab::{HostSpec, Release, peers::provider::Cli};
-use tests::{Outcome, Site, cluster::until};
+use tests::{Outcome, Site};
 
 use crate::operations::drift::command;
 
@@ -61,10 +61,8 @@ mod soak {
         // lost.
         let third = &site.hosts()[2];
         third.kill()?;
-        until("the others have a leader", || {
-            let health = |number| site.member(number).etcdctl(&["endpoint", "health"]);
-            health(1).is_ok() && health(2).is_ok()
-        })?;
+        site.member(1).await_leader()?;
+        site.member(2).await_leader()?;
         // The postcondition ends the run, and the settings are stored.
         let text = fs::read_to_string(site.directory().join("main.tf"))?;
         site.set(&site.quickstart())?;

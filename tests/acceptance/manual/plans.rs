@@ -6,7 +6,6 @@ use lab::{Family, HostSpec, Release, bucket::Bucket};
 use regex_lite::Regex;
 use tests::{
     Outcome, Site,
-    cluster::until,
     page::{code, demo_code, expect_text},
 };
 
@@ -67,11 +66,10 @@ fn the_guides_show_the_plans_for_drift_a_restore_and_a_failed_host() -> Outcome 
     let site = Site::prepared("plans", vec![HostSpec::new(Release::Bookworm); 4])?.with_helper()?;
     crate::operations::nodes::on(&site, &[1, 2, 3])?;
     site.apply()?.expect_ok();
-    let has_leader = || site.member(1).etcdctl(&["endpoint", "health"]).is_ok();
 
     let edit = demo_code(START, "### Repair drift", "shell")?.concat();
     site.hosts()[1].root_text(&["sh", "-ec", &edit])?;
-    until("there is a leader", has_leader)?;
+    site.member(1).await_leader()?;
     // The guide's reader has also changed a setting.
     expect_text(START, "### Repair drift", &plan(&site)?.replace("change 2", "change 3"))?;
 
@@ -83,7 +81,7 @@ fn the_guides_show_the_plans_for_drift_a_restore_and_a_failed_host() -> Outcome 
     expect_text(backups::GUIDE, "## 5. Restore", &plan(&site)?)?;
 
     site.hosts()[1].kill()?;
-    until("there is a leader", has_leader)?;
+    site.member(1).await_leader()?;
     let mut nodes = code(MEMBERS, "## Replace a failed host", "terraform")?.concat();
     for (host, address) in site.hosts().iter().zip(ADDRESSES) {
         nodes = nodes.replace(address, &host.address().to_string());

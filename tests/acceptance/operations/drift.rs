@@ -2,7 +2,7 @@
 
 use lab::{Host, HostSpec, Release};
 use serde_json::json;
-use tests::{Outcome, Run, Site, cluster::until, page::code};
+use tests::{Outcome, Run, Site, cluster::until, page::demo_code};
 
 mod units;
 
@@ -205,11 +205,10 @@ fn a_change_of_tuning_rolls_through_one_member_at_a_time() -> Outcome {
     assert_eq!(plan.code, 2, "{plan}");
     plan.expect_output("restart nodes 1, 2, 3 one at a time (the leader last); ");
     // The README shows this plan for a cluster named k8s.
-    let readme = code("README.md", "## Example", "text")?;
+    let readme = demo_code("README.md", "## Example", "text")?;
     let words = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");
     let printed: Vec<String> = plan.text.lines().map(words).collect();
-    let shown = readme[0].replace("k8s", "demo");
-    for line in shown.lines().filter(|line| line.trim() != "...") {
+    for line in readme[0].lines().filter(|line| line.trim() != "...") {
         assert!(printed.contains(&words(line)), "{line:?} is not in {plan}");
     }
     assert_eq!(plan.text.matches("one at a time").count(), 1, "{plan}");
@@ -451,7 +450,7 @@ mod soak {
         site.hosts()[2].kill()?;
         // It may have been the leader.
         for member in [1, 2].map(|number| site.member(number)) {
-            until("the others have a leader", || member.etcdctl(&["endpoint", "health"]).is_ok())?;
+            member.await_leader()?;
         }
         // With a strict postcondition, the plan reports it.
         let plan = site.plan()?;

@@ -4,11 +4,7 @@ use std::{error::Error, fs};
 
 use lab::{HostSpec, Release};
 use serde_json::json;
-use tests::{
-    Outcome, Site,
-    cluster::{until, while_writing},
-    page::code,
-};
+use tests::{Outcome, Site, cluster::while_writing, page::code};
 
 use crate::lifecycle::killed::{Kill, apply_with_kills};
 
@@ -50,7 +46,7 @@ fn members_are_replaced_removed_and_added() -> Outcome {
     // A host is permanently lost, and another replaces it.
     site.hosts()[1].kill()?;
     // It may have been the leader.
-    until("there is a leader", || first[0].etcdctl(&["endpoint", "health"]).is_ok())?;
+    first[0].await_leader()?;
     let quickstart = fs::read_to_string(site.directory().join("main.tf"))?;
     let mut nodes =
         code("docs/guides/change-members.md", "## Replace a failed host", "terraform")?.concat();

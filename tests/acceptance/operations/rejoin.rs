@@ -31,7 +31,7 @@ fn remove(site: &Site, keys: &[usize]) -> Outcome {
         // etcd refuses until the members have been connected for a few seconds.
         until("the member is removed", || first.etcdctl(&["member", "remove", &id]).is_ok())?;
         // It may have been the leader.
-        until("there is a leader", || first.etcdctl(&["endpoint", "health"]).is_ok())?;
+        first.await_leader()?;
     }
     Ok(())
 }

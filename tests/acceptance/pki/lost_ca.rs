@@ -14,7 +14,11 @@ use lab::{
     Host, HostSpec, Release,
     bucket::{self, Bucket},
 };
-use tests::{Outcome, Site, cluster::until, page::code};
+use tests::{
+    Outcome, Site,
+    cluster::until,
+    page::{code, demo_code},
+};
 
 use crate::{
     backups::Age,
@@ -312,9 +316,8 @@ mod soak {
         let text = fs::read_to_string(site.directory().join("main.tf"))?;
         let text = text.replace("etcd_step_ca.main.issuer", "etcd_step_ca.next.issuer");
         site.write("main.tf", &format!("{text}\n{ca}"))?;
-        let commands = code(GUIDE, "### Replace the CA", "shell")?.concat();
-        let commands: Vec<String> =
-            commands.lines().map(|line| line.replace("k8s", "demo")).collect();
+        let commands = demo_code(GUIDE, "### Replace the CA", "shell")?.concat();
+        let commands: Vec<&str> = commands.lines().collect();
         let run = |command: &str| {
             let mut arguments: Vec<&str> = command.split(' ').skip(1).collect();
             if arguments[0] == "apply" {
@@ -334,7 +337,7 @@ mod soak {
                 }
                 (written, lost)
             });
-            let apply = run(&commands[0]);
+            let apply = run(commands[0]);
             is_over.store(true, Ordering::Relaxed);
             let written = writer.join().expect("the writer does not panic");
             apply.map(|apply| {

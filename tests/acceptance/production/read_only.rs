@@ -233,7 +233,7 @@ mod soak {
         Run::from(with_wrong_key).expect_output(&format!("Error: {UNKNOWN}"));
 
         third.kill()?;
-        until("there is a leader", || production.member(1).etcdctl(&["get", "key"]).is_ok())?;
+        production.member(1).await_leader()?;
         production.expect_same_reports()?.expect_output("tolerates no further failure");
         production.admit(None)?;
         site.apply()?.expect_ok();

@@ -5,7 +5,7 @@
 use std::{error::Error, fs};
 
 use lab::{Family, HostSpec, Release, bucket::Bucket, peers::cli::Cli};
-use tests::{Outcome, Run, Site, cluster::until, newcomer::Newcomer, page::code};
+use tests::{Outcome, Run, Site, newcomer::Newcomer, page::code};
 
 use crate::{
     backups::{Age, guide, schedule},
@@ -72,7 +72,7 @@ fn guides(site: &Site, user: &Newcomer<'_>, bucket: &Bucket) -> Outcome {
 
     let (dead, spare) = (&site.hosts()[1], site.hosts()[3].address().to_string());
     dead.kill()?;
-    until("there is a leader", || first.etcdctl(&["endpoint", "health"]).is_ok())?;
+    first.await_leader()?;
     user.follow(&format!("ssh-keyscan {spare} >> ~/.ssh/known_hosts"))?.expect_ok();
     let cluster = cluster.replace(&dead.address().to_string(), &spare);
     let replaced = apply(&cluster)?;

@@ -5,7 +5,11 @@ use std::{fs, path::Path, process::Command};
 use cloud::Cloud;
 use lab::{Home, peers::program::Program};
 use serde_json::Value as Json;
-use tests::{Outcome, cluster::until, page::code};
+use tests::{
+    Outcome,
+    cluster::until,
+    page::{code, demo_code},
+};
 
 use super::api_servers::{self, ask, prepare, serve, with_output};
 use crate::{
@@ -20,8 +24,9 @@ use crate::{
 fn an_api_server_gets_a_deleted_namespace_back() -> Outcome {
     let scene = Scene::new("pitr-kubernetes", 3, "")?;
     let (site, host) = (&scene.site, &scene.site.hosts()[0]);
-    let output = code(api_servers::GUIDE, "### On the hosts of members", "terraform")?.concat();
-    site.write("output.tf", &output.replace("k8s", "demo"))?;
+    let output =
+        demo_code(api_servers::GUIDE, "### On the hosts of members", "terraform")?.concat();
+    site.write("output.tf", &output)?;
     site.write("schedule.tf", &scene.schedule("1m", "")?)?;
     site.apply()?.expect_ok();
     let flags = site.command(&["output", "-json", "apiserver_flags"])?.output()?;
@@ -110,7 +115,7 @@ fn the_chain_survives_lost_hosts_and_restores_on_new_ones() -> Outcome {
 
     // The first host dies. The timer of the second takes over, and the third finds its delta.
     site.hosts()[0].kill()?;
-    until("the others have a leader", || second.etcdctl(&["get", "color"]).is_ok())?;
+    second.await_leader()?;
     second.etcdctl(&["put", "color", "red"])?;
     second.etcdctl(&["put", "color", "blue"])?;
     until("the third host exports the new recovery point", || {

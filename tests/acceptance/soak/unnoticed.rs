@@ -8,7 +8,10 @@ use lab::{
     containers::clients::{self, Report},
     peers::program::Program,
 };
-use tests::{Outcome, Site, page::code};
+use tests::{
+    Outcome, Site,
+    page::{code, demo_code},
+};
 
 use super::{api_servers, patroni};
 
@@ -40,7 +43,7 @@ fn start_api_server(site: &Site) -> Outcome {
     host.root_text(&[
         "sh",
         "-ec",
-        &code(api_servers::GUIDE, "### With kubeadm", "shell")?.concat().replace("k8s", "demo"),
+        &demo_code(api_servers::GUIDE, "### With kubeadm", "shell")?.concat(),
     ])?;
     let manifest = api_servers::prepare(
         host,

@@ -3,10 +3,7 @@
 use std::fs;
 
 use lab::{HostSpec, Release};
-use tests::{
-    Outcome,
-    cluster::{Member, until},
-};
+use tests::{Outcome, cluster::Member};
 
 use crate::{
     etcd::{README, RECIPIENT, add_units, prepared},
@@ -59,7 +56,7 @@ fn a_cluster_is_added_and_the_host_of_the_active_ca_replaced_in_one_run() -> Out
     locks(0, "1").etcdctl(&["put", "key", "kept"])?;
 
     site.hosts()[0].kill()?;
-    until("there is a leader", || locks(2, "3").etcdctl(&["get", "key"]).is_ok())?;
+    locks(2, "3").await_leader()?;
     tree.edit(SHARED, &addresses[0], &addresses[3])?;
     tree.edit(SHARED, "# ca_active_node", "ca_active_node")?;
     tree.all("etcd", &["apply", "-no-color"])?.expect_ok();
