@@ -25,7 +25,7 @@ YAML nodes of that | etcd/planner/etcd_cluster/takeover/options/yaml.rs | MAX_NO
 Nesting of that | etcd/planner/etcd_cluster/takeover/options/yaml.rs | MAX_DEPTH
 A snapshot | etcd/resources/backup/snapshot.rs | MAX_BYTES
 The manifest of a backup | core/store/catalogue.rs | MAX_MANIFEST_BYTES
-The users and roles | core/host/codec.rs | ANSWER_LIMIT
+The users and roles | core/host/codec.rs | MAX_RESPONSE_BYTES
 The `.sha256` file | etcd/resources/restore/etcd_ansible.rs | MAX_CHECKSUM_FILE_BYTES
 An etcd-ansible backup | etcd/resources/restore/backup.rs | MAX_ENVELOPE_BYTES
 Objects in | core/store/bucket.rs | MAX_LISTED
@@ -33,7 +33,7 @@ A release archive | etcd/resources/download/cache.rs | MAX_ARCHIVE_MIB
 A release archive, unpacked | node/install/archive.rs | LIMIT_MIB
 A Talos image | talos/resources/cache.rs | IMAGE_LIMIT_BYTES
 A request to the helper | core/host/node.rs | MESSAGE_LIMIT
-A response of the helper | core/host/codec.rs | ANSWER_LIMIT
+A response of the helper | core/host/codec.rs | MAX_RESPONSE_BYTES
 A certificate response | core/provisioner/http.rs | MAX_RESPONSE_BYTES
 A checksum file | etcd/resources/download/source.rs | MAX_TEXT_MIB
 A manifest from | talos/registry/tag.rs | MAX_MANIFEST_BYTES

@@ -20,9 +20,9 @@ use crate::text;
 /// The maximum size of a response. `status` gets about 20 KiB for each cluster on the host, so 200
 /// clusters fit. It is no higher because a response with many empty fields takes up to 200 times
 /// its size in memory.
-pub(crate) const ANSWER_LIMIT: usize = 4 << 20;
+pub(crate) const MAX_RESPONSE_BYTES: usize = 4 << 20;
 
-/// A value received from a host.
+/// A value that a host has sent, whose strings must be sanitized before they are displayed.
 pub(crate) trait Sent {
     /// Sanitizes its strings ([`text::sanitize_if_needed`]).
     fn make_printable(&mut self);

@@ -31,7 +31,7 @@ use tonic::{
 use crate::{
     Error, Timing, Wire,
     carrier::{Carrier, Ssh},
-    codec::{ANSWER_LIMIT, Sent},
+    codec::{MAX_RESPONSE_BYTES, Sent},
     launch::Launched,
     node_error::{NodeError, NodeErrorKind},
     proto::{
@@ -197,7 +197,7 @@ impl Node {
         operator: Operator,
     ) -> Self {
         let client = NodeClient::with_interceptor(channel, operator)
-            .max_decoding_message_size(ANSWER_LIMIT)
+            .max_decoding_message_size(MAX_RESPONSE_BYTES)
             .max_encoding_message_size(MESSAGE_LIMIT);
         let connection = Connection {
             host: host.to_owned(),
@@ -400,7 +400,7 @@ impl Node {
         } else if let Some(failure) = failure(&status) {
             NodeErrorKind::Failed(Box::new(failure))
         } else if is_too_large(&status) {
-            NodeErrorKind::TooLarge { limit_mib: ANSWER_LIMIT >> 20 }
+            NodeErrorKind::TooLarge { limit_mib: MAX_RESPONSE_BYTES >> 20 }
         } else if is_lost(&status) {
             NodeErrorKind::Lost { ending: self.connection.carrier.ending().await }
         } else {

@@ -10,7 +10,7 @@ use crate::{Bastion, Error, SshTarget};
 /// How long a failure of a route is remembered.
 pub(crate) const FAILURE_LIFETIME: Duration = Duration::from_mins(1);
 
-/// The maximum age of the last failed attempt that [`Patience::FullOnce`] reuses.
+/// The maximum age of the last failed attempt that [`Patience::FullUnlessRecentlyFailed`] reuses.
 const RECENT_FAILURE_AGE: Duration = Duration::from_secs(5);
 
 /// How long a caller waits for a host that does not accept the TCP connection. A slow host does
@@ -23,16 +23,16 @@ pub enum Patience {
     Full,
     /// Like `Full`, but reuses the last failure if an attempt with the connect timeout has failed
     /// on this route in the last minute, and the latest attempt failed only seconds ago.
-    FullOnce,
+    FullUnlessRecentlyFailed,
     /// A new attempt with [`Timing::brief`](crate::Timing::brief).
     Brief,
     /// Like `Brief`, but reuses the failure of any attempt on this route in the last minute.
-    BriefOnce,
+    BriefUnlessRecentlyFailed,
 }
 
 impl Patience {
     pub(crate) fn is_brief(self) -> bool {
-        matches!(self, Self::Brief | Self::BriefOnce)
+        matches!(self, Self::Brief | Self::BriefUnlessRecentlyFailed)
     }
 }
 
@@ -136,10 +136,10 @@ impl Reachability {
         let is_reused = match patience {
             Patience::Full => false,
             Patience::Brief => at > requested_at,
-            Patience::FullOnce => {
+            Patience::FullUnlessRecentlyFailed => {
                 at.elapsed() < FAILURE_LIFETIME && failure.at.elapsed() < RECENT_FAILURE_AGE
             }
-            Patience::BriefOnce => at.elapsed() < FAILURE_LIFETIME,
+            Patience::BriefUnlessRecentlyFailed => at.elapsed() < FAILURE_LIFETIME,
         };
         is_reused.then_some(failure.error)
     }
@@ -162,7 +162,7 @@ impl Reachability {
     }
 
     pub(crate) fn has_failed(&self, target: &SshTarget) -> bool {
-        self.reusable_failure(target, Patience::BriefOnce, Instant::now()).is_some()
+        self.reusable_failure(target, Patience::BriefUnlessRecentlyFailed, Instant::now()).is_some()
     }
 }
 
@@ -191,7 +191,7 @@ mod tests {
         let spared = || {
             let is_spared =
                 |patience| record.failure(&target("other"), patience, Instant::now()).is_some();
-            [Full, FullOnce, Brief, BriefOnce].map(is_spared)
+            [Full, FullUnlessRecentlyFailed, Brief, BriefUnlessRecentlyFailed].map(is_spared)
         };
         record.record(&target("root"), Some(&timeout(CONNECTING)), false);
         assert_eq!(spared(), [false, false, false, true]);

@@ -32,7 +32,7 @@ pub async fn newest_point(
         let bucket = Bucket::open(s3, credentials).await.map_err(|error| error.to_string())?;
         let catalogue = bucket.search(&s3.prefix, cluster, &search).await;
         let catalogue = catalogue.map_err(|error| error.to_string())?;
-        if catalogue.snapshots().iter().all(|name| name.history().id != id) {
+        if catalogue.snapshots().iter().all(|name| name.cluster_identity().id != id) {
             return Ok(None);
         }
         let choice = catalogue.find(&search).map_err(|error| error.to_string())?;

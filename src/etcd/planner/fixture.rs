@@ -87,7 +87,7 @@ impl<D: OnHosts> Update<D> {
             desired: Ok(desired),
             refreshed: known.clone(),
             machines: Machines { known, ..Machines::default() },
-            stores_settings: false,
+            changes_settings: false,
         }
     }
 

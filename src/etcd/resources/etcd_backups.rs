@@ -188,8 +188,8 @@ async fn find(config: &Config) -> Result<Config, Diagnostic> {
         let rehearsed = rehearsed.get(name);
         Backup {
             path: name.snapshot().into(),
-            cluster_id: name.history().id.into(),
-            incarnation: i64::from(name.history().incarnation).into(),
+            cluster_id: name.cluster_identity().id.into(),
+            incarnation: i64::from(name.cluster_identity().incarnation).into(),
             taken_at: time(name.taken_s),
             size: size(*bytes),
             rehearsed_at: match rehearsed {

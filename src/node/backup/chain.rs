@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use formats::{
     backup::{
-        BackupName, Job, Listed, Owner,
+        BackupName, ClusterSchedule, Job, Listed,
         delta::{self, Entry, EntryKind, Timeline, hour_prefix, intact_base, membership},
     },
     digest::sha256,
@@ -21,8 +21,8 @@ use crate::{
     proto::{EtcdQuery, failure::Kind},
 };
 
-pub(super) fn owner(job: &Job) -> Owner<'_> {
-    Owner { cluster_id: &job.cluster_id, schedule: job.name.as_str() }
+pub(super) fn owner(job: &Job) -> ClusterSchedule<'_> {
+    ClusterSchedule { cluster_id: &job.cluster_id, schedule: job.name.as_str() }
 }
 
 /// The folder of the cluster's deltas.

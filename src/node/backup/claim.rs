@@ -93,7 +93,7 @@ async fn claim(
             // If creating the claim succeeds twice, the store ignores the condition, so stagger the
             // hosts.
             let is_exclusive = bucket.create(&claim, Vec::new()).await? == Created::Exists;
-            if !is_exclusive && job.order > 0 {
+            if !is_exclusive && !job.is_first_node() {
                 sleep(STAGGER * job.order).await;
                 if let Some(name) = taken().await? {
                     return Ok(Turn::Taken(name));

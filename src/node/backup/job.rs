@@ -2,7 +2,7 @@
 
 use formats::{
     backup::{
-        Encryption, JOB_FORMAT, Job, Secrets, Unverified,
+        Encryption, JOB_FORMAT, Job, Secrets, UnverifiedSecrets,
         delta::{PROGRESS_FORMAT, Progress, progress_file},
         record_file, secrets_file,
     },
@@ -51,7 +51,9 @@ pub(super) fn with_bucket(root: &Root, cluster_id: &str) -> Result<Vec<(Job, Sec
     let ledger = Ledger::current(root)?;
     let names = ledger.owners.keys().filter_map(|owner| schedule_of(owner));
     let jobs = names.flat_map(|name| load(root, &name));
-    Ok(jobs.filter(|(job, _)| job.history().id == cluster_id && job.s3.is_some()).collect())
+    Ok(jobs
+        .filter(|(job, _)| job.cluster_identity().id == cluster_id && job.s3.is_some())
+        .collect())
 }
 
 fn load_secrets(root: &Root, path: &str) -> Result<Secrets, Failed> {
@@ -98,7 +100,7 @@ fn has_unverified_secrets(root: &Root, job: &Job) -> bool {
     let ledger = Ledger::current(root).ok();
     let entry = ledger.as_ref().and_then(|ledger| ledger.owners.get(&owner(job)));
     let unverified =
-        entry.and_then(|entry| serde_json::from_str::<Unverified>(&entry.manifest).ok());
+        entry.and_then(|entry| serde_json::from_str::<UnverifiedSecrets>(&entry.manifest).ok());
     unverified.is_some_and(|unverified| !unverified.secrets.is_empty())
 }
 
@@ -120,7 +122,7 @@ pub(crate) fn compare_secrets(
 /// Whether this host must take its own backup to verify changed settings. An existing backup may
 /// have used the previous ones.
 pub(super) fn must_verify_settings(root: &Root, job: &Job) -> bool {
-    (job.order == 0 && settings_changed(root, job)) || has_unverified_secrets(root, job)
+    (job.is_first_node() && settings_changed(root, job)) || has_unverified_secrets(root, job)
 }
 
 pub(super) fn save_record(

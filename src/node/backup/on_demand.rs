@@ -68,7 +68,8 @@ pub(crate) async fn list(
     let mut backups = catalogue.backups().to_vec();
     let tests = catalogue.restore_tests();
     backups.retain(|(name, _)| {
-        emptied_cluster(&name.cluster_id).unwrap_or_else(|| name.history().id) == job.history().id
+        emptied_cluster(&name.cluster_id).unwrap_or_else(|| name.cluster_identity().id)
+            == job.cluster_identity().id
     });
     let windows = catalogue.windows().into_iter().rev().take(request.limit as usize);
     let windows = windows.map(|window| RecoveryWindow {

@@ -96,7 +96,7 @@ pub(super) async fn rehearse(root: &Root, job: &Job, secrets: &Secrets) -> Resul
     let catalogue = Catalogue::new(bucket.list(&folder).await.map_err(store_failure)?, None);
     let name = match catalogue.newest(&job.cluster_id, job.name.as_str()) {
         Some(name) => name.clone(),
-        None if job.history().incarnation > 1 => {
+        None if job.cluster_identity().incarnation > 1 => {
             let text = "the restore test was postponed until the first backup after the recovery";
             return Ok(Outcome::Postponed(text.to_owned()));
         }

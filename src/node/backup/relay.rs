@@ -31,7 +31,7 @@ pub(super) async fn wait_for_turn(
     job: &Job,
     settings: Deltas,
 ) -> Result<Option<Entry>, Failed> {
-    if job.order == 0 {
+    if job.is_first_node() {
         return Ok(None);
     }
     let stagger_delay = STAGGER * job.order.min(MAX_STAGGERS);

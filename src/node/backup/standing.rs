@@ -105,7 +105,7 @@ async fn check_fence(root: &Root, job: &Job, secrets: &Secrets) -> Result<Option
     };
     let list = async |prefix: String| bucket.list(&prefix).await.map_err(store_failure);
     let mut folder = job.folder();
-    let history = job.history();
+    let history = job.cluster_identity();
     let (fence, own) = if job.ca_directory.is_some() {
         folder += &CaMarker::prefix(job);
         // List the markers before reading this host's own, so that an apply that ends in between

@@ -81,7 +81,8 @@ pub(super) fn capacity(root: &Root, job: &Job) -> Option<u64> {
     let path = job.directory.as_ref()?;
     let catalogue = Catalogue::new(directory(root, job)?.list().ok()?, None);
     let own = catalogue.backups().iter().filter(|(name, _)| {
-        name.schedule == job.name.as_str() && name.history().id == job.history().id
+        name.schedule == job.name.as_str()
+            && name.cluster_identity().id == job.cluster_identity().id
     });
     let sizes: Vec<u64> = own.map(|(_, size)| *size).collect();
     let usable = disk_space::free_bytes(&root.at(path)) + sizes.iter().sum::<u64>();

@@ -12,8 +12,8 @@ use tower::{BoxError, ServiceExt as _, util::BoxCloneSyncService};
 
 use super::{
     auth_status,
-    endpoint::{limit, with_current_endpoint},
-    error::{NO_USER, failed, text},
+    endpoint::{request_timeout, with_current_endpoint},
+    error::{NO_USER, error_text, failed},
     token::Signer,
     transport,
     version::{self, Version},
@@ -90,8 +90,8 @@ impl Connection {
     async fn rejects_login(&self) -> Result<bool, Failed> {
         let mut client = self.client().await?.auth_client();
         match client.authenticate(String::new(), String::new()).await {
-            Err(error) if text(&error).contains("authentication is not enabled") => Ok(false),
-            Err(error) if !text(&error).contains("authentication failed") => {
+            Err(error) if error_text(&error).contains("authentication is not enabled") => Ok(false),
+            Err(error) if !error_text(&error).contains("authentication failed") => {
                 Err(failed(&self.query, &error))
             }
             _ => Ok(true),
@@ -110,7 +110,7 @@ impl Connection {
         if failure.0.kind() == Kind::NotYet {
             return Err(failure);
         }
-        Ok(text(&error).contains(NO_USER))
+        Ok(error_text(&error).contains(NO_USER))
     }
 }
 
@@ -176,7 +176,7 @@ async fn connect_and_read_version(
         })?;
         Ok((version, transport::open(root, query).await?))
     };
-    let result = tokio::time::timeout(limit(query), attempts).await;
+    let result = tokio::time::timeout(request_timeout(query), attempts).await;
     result
         .map_err(|_| unanswered(format!("the request for {}/version timed out", query.endpoint)))?
 }
@@ -195,7 +195,7 @@ mod tests {
         listener.set_nonblocking(true).expect("a socket");
         let url = format!("http://{}", listener.local_addr().expect("an address"));
         let endpoint = Endpoint::from_shared(url).expect("a URL");
-        let channel = endpoint.timeout(limit(&EtcdQuery::default())).connect_lazy();
+        let channel = endpoint.timeout(request_timeout(&EtcdQuery::default())).connect_lazy();
         let gate = VersionGate { oldest: Minor(4), is_undecided: false };
         let channel = service(move |request| gate.send(channel.clone(), request));
         let status = auth_status::read(channel, None).await.expect_err("a refusal");

@@ -52,7 +52,7 @@ fn configured_endpoint(root: &Root, path: &str) -> Option<String> {
     urls.find(|url| Endpoint::split(url).is_some_and(is_local)).map(str::to_owned)
 }
 
-pub(crate) fn limit(query: &EtcdQuery) -> Duration {
+pub(crate) fn request_timeout(query: &EtcdQuery) -> Duration {
     if query.timeout_ms == 0 {
         SLOW_TIMEOUT
     } else {

@@ -23,7 +23,7 @@ pub(crate) fn failed(query: &EtcdQuery, error: &etcd_client::Error) -> Failed {
         "too many learner",
         "server stopped",
     ];
-    let text = text(error);
+    let text = error_text(error);
     let is_unanswered = matches!(error, etcd_client::Error::TransportError(_))
         || matches!(error, etcd_client::Error::GRpcStatus(status)
         if matches!(
@@ -41,7 +41,7 @@ pub(crate) fn failed(query: &EtcdQuery, error: &etcd_client::Error) -> Failed {
 }
 
 /// etcd's own message if it responded, or else the transport error.
-pub(crate) fn text(error: &etcd_client::Error) -> String {
+pub(crate) fn error_text(error: &etcd_client::Error) -> String {
     match error {
         etcd_client::Error::GRpcStatus(status) => status.message().to_owned(),
         other => chain(other),
@@ -51,7 +51,7 @@ pub(crate) fn text(error: &etcd_client::Error) -> String {
 /// Whether etcd's RBAC denied the request. A read is denied only after consensus
 /// (`EtcdServer.Range`), so a denial still proves quorum.
 pub(crate) fn is_denied(error: &etcd_client::Error) -> bool {
-    let text = text(error);
+    let text = error_text(error);
     ["permission denied", NO_USER, "invalid auth token", "user name not found", "user not found"]
         .iter()
         .any(|part| text.contains(part))
@@ -59,7 +59,7 @@ pub(crate) fn is_denied(error: &etcd_client::Error) -> bool {
 
 /// Whether a lease with the requested ID exists (`ErrGRPCLeaseExist`).
 pub(crate) fn is_lease_taken(error: &etcd_client::Error) -> bool {
-    text(error).contains("lease already exists")
+    error_text(error).contains("lease already exists")
 }
 
 /// Which side of a failed connection is at fault. The HTTP clients pass on only the text of an

@@ -13,8 +13,8 @@ mod verifier;
 mod version;
 
 pub(crate) use connection::{Connection, PROBE_KEY, connect};
-pub(crate) use endpoint::{limit, with_current_endpoint};
-pub(crate) use error::{failed as etcd_failed, is_denied, is_lease_taken, text, tls_fault};
+pub(crate) use endpoint::{request_timeout, with_current_endpoint};
+pub(crate) use error::{error_text, failed as etcd_failed, is_denied, is_lease_taken, tls_fault};
 pub(crate) use tls::{authenticates_as_root, common_name};
 pub(crate) use token::has_token_key;
 pub(crate) use transport::get;

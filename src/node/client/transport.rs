@@ -10,7 +10,7 @@ use tokio_rustls::{TlsConnector, client::TlsStream};
 use tonic::transport::{Channel, Endpoint, Uri};
 use tower::{BoxError, ServiceExt as _};
 
-use super::{endpoint::limit, error::failed, tls};
+use super::{endpoint::request_timeout, error::failed, tls};
 use crate::{
     failure::{Failed, chain},
     files::root::Root,
@@ -22,7 +22,9 @@ pub(super) async fn open(root: &Root, query: &EtcdQuery) -> Result<Channel, Fail
     let unconnected = |error: tonic::transport::Error| failed(query, &error.into());
     let endpoint = |url: String| {
         let endpoint = Endpoint::from_shared(url).map_err(unconnected)?;
-        Ok::<_, Failed>(endpoint.connect_timeout(limit(query)).timeout(limit(query)))
+        Ok::<_, Failed>(
+            endpoint.connect_timeout(request_timeout(query)).timeout(request_timeout(query)),
+        )
     };
     let direct = endpoint(query.endpoint.clone())?;
     let Some(mut config) = tls::config(root, query)? else {
@@ -67,6 +69,7 @@ pub(super) async fn get_with_headers(
         tls::config(root, query)?.map_or_else(|| ca::client("", None, None), ca::with_tls)?;
     let unanswered = |error| Failed::new(Kind::NotYet, &query.endpoint, chain(&error));
     let url = format!("{}/{path}", query.endpoint.trim_end_matches('/'));
-    let response = client.get(url).timeout(limit(query)).send().await.map_err(unanswered)?;
+    let response =
+        client.get(url).timeout(request_timeout(query)).send().await.map_err(unanswered)?;
     Ok((response.headers().clone(), ca::text(response).await.map_err(unanswered)?))
 }

@@ -15,8 +15,8 @@ use super::{
 };
 use crate::{
     client::{
-        Connection, PROBE_KEY, authenticates_as_root, common_name, connect, is_denied, limit,
-        peer_url, text, tls_fault, with_current_endpoint,
+        Connection, PROBE_KEY, authenticates_as_root, common_name, connect, error_text, is_denied,
+        peer_url, request_timeout, tls_fault, with_current_endpoint,
     },
     files::root::Root,
     proto::{EtcdFact, EtcdMember, EtcdQuery, LogPosition},
@@ -91,7 +91,7 @@ async fn attempt(root: &Root, query: &EtcdQuery) -> EtcdFact {
     let has_failed = !fact.error.is_empty() || !(fact.linearizable || fact.is_learner);
     let is_leaderless = fact.reachable && fact.leader_id == 0;
     // The HTTP client, the gRPC client and etcd each report a timeout in their own way.
-    fact.timed_out = has_failed && !is_leaderless && started.elapsed() >= limit(query);
+    fact.timed_out = has_failed && !is_leaderless && started.elapsed() >= request_timeout(query);
     if !fact.timed_out {
         unresponsive::remove(&query.endpoint);
     }
@@ -125,10 +125,10 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
     if let Err(error) = hash
         && is_denied(&error)
     {
-        fact.denied = text(&error);
+        fact.denied = error_text(&error);
         fact.presented_name = common_name(root, query);
     }
-    let status = status.map_err(|error| format!("status: {}", text(&error)))?;
+    let status = status.map_err(|error| format!("status: {}", error_text(&error)))?;
     fact.reachable = true;
     if let Some(header) = status.header() {
         fact.cluster_id = header.cluster_id();
@@ -147,16 +147,16 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
         Err(error) if is_denied(&error) => fact.linearizable = true,
         // Users or roles changed while a token was in flight, which etcd also checks after
         // consensus.
-        Err(error) if text(&error).contains("revision of auth store is old") => {
+        Err(error) if error_text(&error).contains("revision of auth store is old") => {
             fact.linearizable = true;
         }
         // etcd 3.5 rejects all reads during a CORRUPT alarm, but only after consensus.
-        Err(error) if text(&error).contains("corrupt cluster") => fact.linearizable = true,
-        Err(error) => fact.linearizable_error = text(&error),
+        Err(error) if error_text(&error).contains("corrupt cluster") => fact.linearizable = true,
+        Err(error) => fact.linearizable_error = error_text(&error),
     }
-    let members = members.map_err(|error| format!("member list: {}", text(&error)))?;
+    let members = members.map_err(|error| format!("member list: {}", error_text(&error)))?;
     fact.members = members.members().iter().map(member).collect();
-    fact.alarms = alarms.map_err(|error| format!("alarms: {}", text(&error)))?;
+    fact.alarms = alarms.map_err(|error| format!("alarms: {}", error_text(&error)))?;
     if fact.linearizable {
         fact.position = client.status().await.ok().and_then(|second| position(&status, &second));
     }

@@ -1,4 +1,5 @@
-//! Temporary listeners, without which a firewall that rejects connections looks like a closed port.
+//! Temporary listeners for connectivity probes. If nothing listens on a port, a probe cannot
+//! distinguish a firewall that rejects connections from a closed port.
 
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
@@ -6,8 +7,8 @@ use tokio::{net::TcpListener, sync::Mutex, task::JoinHandle, time::sleep};
 
 static OPEN: Mutex<BTreeMap<SocketAddr, JoinHandle<()>>> = Mutex::const_new(BTreeMap::new());
 
-/// Listens for `duration` from now, and closes an earlier listener. The probes show whether the
-/// address could be bound.
+/// Listens for `duration` from now, and closes an earlier listener on the address. A failure to
+/// bind is not reported here, because the probes reveal it.
 pub(super) async fn hold(address: SocketAddr, duration: Duration) {
     let mut open = OPEN.lock().await;
     if let Some(earlier) = open.remove(&address) {

@@ -55,8 +55,8 @@ impl Variant {
 
     /// The default file name. It includes the ID prefix, so different content gets a different
     /// name.
-    pub fn file_name(&self, short: &str, format: Format) -> String {
-        format!("talos-{}-{}-{short}.{format}", self.version, self.stem())
+    pub fn file_name(&self, short_id: &str, format: Format) -> String {
+        format!("talos-{}-{}-{short_id}.{format}", self.version, self.stem())
     }
 
     /// The image's path relative to the factory URL.
@@ -85,14 +85,14 @@ pub fn factory_installer(
 
 /// The default installer tag. It includes Secure Boot and a platform that differs from the image's,
 /// because both change the installer without changing the ID.
-pub fn default_tag(image: &Variant, installer_platform: &str, short: &str) -> String {
+pub fn default_tag(image: &Variant, installer_platform: &str, short_id: &str) -> String {
     let platform = if installer_platform == image.platform {
         String::new()
     } else {
         format!("-{installer_platform}")
     };
     let secure = if image.secure_boot { "-secureboot" } else { "" };
-    format!("{}-{short}{platform}{secure}", image.version)
+    format!("{}-{short_id}{platform}{secure}", image.version)
 }
 
 /// The tag of the OCI artifact. It depends only on the content, so that other runs can find the

@@ -102,8 +102,10 @@ impl World {
     }
 
     fn newest_point(&self, key: &NodeKey, cluster_id: &str) -> Option<BucketCopy> {
-        let job =
-            self.job(key, names::CLUSTER).ok().filter(|job| job.history().id == cluster_id)?;
+        let job = self
+            .job(key, names::CLUSTER)
+            .ok()
+            .filter(|job| job.cluster_identity().id == cluster_id)?;
         let s3 = job.s3.as_ref()?;
         let deltas = self.list(&delta::folder(&s3.prefix, &job.cluster));
         let catalogue = Catalogue::new(self.list(&job.folder()), Some(deltas));

@@ -140,9 +140,9 @@ impl RecordName {
     /// The records that have the current users and roles of a lineage: the newest of each schedule
     /// in the latest history that has any. `all` is newest first.
     pub fn with_rules<'a>(all: &'a [Self], lineage: &Lineage) -> Vec<&'a Self> {
-        let latest = lineage.order(all.iter().map(Self::history)).first().copied();
+        let latest = lineage.order(all.iter().map(Self::cluster_identity)).first().copied();
         let mut schedules = BTreeSet::new();
-        let own = all.iter().filter(|name| Some(name.history()) == latest);
+        let own = all.iter().filter(|name| Some(name.cluster_identity()) == latest);
         own.filter(|name| schedules.insert(&name.schedule)).collect()
     }
 
@@ -160,7 +160,7 @@ impl RecordName {
     }
 
     /// The history that wrote this record.
-    pub fn history(&self) -> ClusterIdentity<'_> {
+    pub fn cluster_identity(&self) -> ClusterIdentity<'_> {
         ClusterIdentity::parse(&self.cluster_id)
     }
 

@@ -203,7 +203,7 @@ impl Catalogue {
         let mut ids = BTreeSet::new();
         let (dated, postdated): (Vec<_>, Vec<_>) =
             self.snapshots.iter().rev().partition(|name| !self.is_postdated(name));
-        for id in dated.into_iter().chain(postdated).map(|name| name.history().id) {
+        for id in dated.into_iter().chain(postdated).map(|name| name.cluster_identity().id) {
             if emptied_cluster(id).is_none_or(|original| !ids.contains(original)) {
                 ids.insert(id);
             }
@@ -224,7 +224,7 @@ impl Catalogue {
             sources(choices.collect(), target)
         };
         let relation = |history: &ClusterIdentity<'_>| history.relative_to(lineage.identity());
-        let histories = self.snapshots.iter().map(BackupName::history);
+        let histories = self.snapshots.iter().map(BackupName::cluster_identity);
         if let Some(found) = histories.filter(|history| relation(history) == Relation::Later).max()
         {
             return Err(Unavailable::LaterIncarnation {
@@ -234,7 +234,7 @@ impl Catalogue {
             });
         }
         let choice = self.choose_cluster(lineage, target)?;
-        let id = choice.snapshot.history().id;
+        let id = choice.snapshot.cluster_identity().id;
         let is_disputed = |highest: &&ClusterIdentity<'_>| {
             self.abandoned.contains(&highest.to_string())
                 && relation(highest) != Relation::Earlier

@@ -72,7 +72,12 @@ impl Job {
     /// manifest, so that the job file stays as it is, and no job can move an old member to a later
     /// history.
     pub fn use_incarnation(&mut self, incarnation: u32) {
-        self.cluster_id = ClusterIdentity { incarnation, ..self.history() }.to_string();
+        self.cluster_id = ClusterIdentity { incarnation, ..self.cluster_identity() }.to_string();
+    }
+
+    /// Whether this host's node comes first in the order of the nodes.
+    pub fn is_first_node(&self) -> bool {
+        self.order == 0
     }
 
     /// Whether the job backs up a cluster with a member on this host.
@@ -81,7 +86,7 @@ impl Job {
     }
 
     /// The history that the job writes to.
-    pub fn history(&self) -> ClusterIdentity<'_> {
+    pub fn cluster_identity(&self) -> ClusterIdentity<'_> {
         ClusterIdentity::parse(&self.cluster_id)
     }
 

@@ -41,6 +41,6 @@ pub use name::{BackupName, CLAIMS, FINAL_NAME, SNAPSHOT_NAME, folder};
 pub use newest::{BucketCopy, Decryption, NewestPoint};
 pub use record::{FORMAT as RECORD_FORMAT, Record};
 pub use restoration::{REVISION_BUMP, exceeds_quota, revision_flags};
-pub use retention::{Owner, RestoreTestResult, UNFINISHED, complete, expired, retained};
-pub use secrets::{Credentials, Inventory, SecretName, Secrets, Unverified};
+pub use retention::{ClusterSchedule, RestoreTestResult, UNFINISHED, complete, expired, retained};
+pub use secrets::{Credentials, SecretInventory, SecretName, Secrets, UnverifiedSecrets};
 pub use tiers::Tiers;

@@ -64,7 +64,7 @@ impl BackupName {
     }
 
     /// The cluster's ID and incarnation.
-    pub fn history(&self) -> ClusterIdentity<'_> {
+    pub fn cluster_identity(&self) -> ClusterIdentity<'_> {
         ClusterIdentity::parse(&self.cluster_id)
     }
 

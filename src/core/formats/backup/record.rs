@@ -29,7 +29,8 @@ pub struct Record {
     pub failures: u32,
     /// The error of the last failed run.
     pub error: String,
-    /// The location of the marker that has stopped the uploads, if there is one.
+    /// The location of the marker which records that a recovery has superseded this cluster. This
+    /// host uploads no backups because of it. Empty if there is none.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub superseded_by: String,
     /// When a restore test last succeeded on this host; 0 if never.

@@ -60,13 +60,13 @@ pub(super) fn rehearsed(files: &[Listed]) -> BTreeMap<BackupName, RestoreTestRes
 
 /// The cluster and schedule whose backups are pruned.
 #[derive(Clone, Copy, Debug)]
-pub struct Owner<'a> {
+pub struct ClusterSchedule<'a> {
     /// The cluster's UID.
     pub cluster_id: &'a str,
     pub schedule: &'a str,
 }
 
-impl Owner<'_> {
+impl ClusterSchedule<'_> {
     fn has(self, name: &BackupName) -> bool {
         name.cluster_id == self.cluster_id && name.schedule == self.schedule
     }
@@ -79,7 +79,7 @@ impl Owner<'_> {
 }
 
 /// The complete backups of one schedule, newest first.
-fn owned(files: &[Listed], owner: Owner<'_>) -> Vec<BackupName> {
+fn owned(files: &[Listed], owner: ClusterSchedule<'_>) -> Vec<BackupName> {
     let names = complete(files).into_iter().map(|(name, _)| name);
     names.filter(|name| owner.has(name)).collect()
 }
@@ -87,7 +87,7 @@ fn owned(files: &[Listed], owner: Owner<'_>) -> Vec<BackupName> {
 /// The complete backups of one schedule that any rule keeps. The newest one is always among them.
 pub fn retained(
     files: &[Listed],
-    owner: Owner<'_>,
+    owner: ClusterSchedule<'_>,
     now_s: i64,
     retention: &Retention,
 ) -> BTreeSet<BackupName> {
@@ -110,7 +110,7 @@ pub fn retained(
 /// The files of one schedule that can be deleted. Files of other owners are ignored.
 pub fn expired(
     files: &[Listed],
-    owner: Owner<'_>,
+    owner: ClusterSchedule<'_>,
     now_s: i64,
     retention: &Retention,
 ) -> Vec<String> {
@@ -143,10 +143,11 @@ mod tests {
     use super::*;
     use crate::backup::Tiers;
 
-    const OURS: Owner<'_> = Owner { cluster_id: "0123456789abcdef", schedule: "k8s" };
-    const THEIRS: [Owner<'_>; 2] = [
-        Owner { cluster_id: "fedcba9876543210", schedule: "k8s" },
-        Owner { cluster_id: "0123456789abcdef", schedule: "k8s-monthly" },
+    const OURS: ClusterSchedule<'_> =
+        ClusterSchedule { cluster_id: "0123456789abcdef", schedule: "k8s" };
+    const THEIRS: [ClusterSchedule<'_>; 2] = [
+        ClusterSchedule { cluster_id: "fedcba9876543210", schedule: "k8s" },
+        ClusterSchedule { cluster_id: "0123456789abcdef", schedule: "k8s-monthly" },
     ];
     const NOW: i64 = 1_797_845_400;
 
@@ -159,7 +160,7 @@ mod tests {
     }
 
     /// The files of a backup taken `age_days` ago.
-    fn backup(owner: Owner<'_>, age_days: i64) -> [Listed; 2] {
+    fn backup(owner: ClusterSchedule<'_>, age_days: i64) -> [Listed; 2] {
         let name = BackupName {
             taken_s: NOW - age_days * DAY_S,
             cluster_id: owner.cluster_id.to_owned(),
@@ -201,8 +202,9 @@ mod tests {
 
     #[test]
     fn ignores_other_clusters_and_schedules() {
-        let claim =
-            |owner: Owner<'_>| format!("{CLAIMS}1-{}-{}.1", owner.cluster_id, owner.schedule);
+        let claim = |owner: ClusterSchedule<'_>| {
+            format!("{CLAIMS}1-{}-{}.1", owner.cluster_id, owner.schedule)
+        };
         let mut files = Vec::from(backup(OURS, 1));
         for owner in THEIRS {
             files.extend(backup(owner, 400));

@@ -29,11 +29,11 @@ keywords! {
 }
 
 /// Secrets by name, each with its access key ID or an empty string.
-pub type Inventory = BTreeMap<SecretName, String>;
+pub type SecretInventory = BTreeMap<SecretName, String>;
 
 /// The part of a schedule's manifest that the helper reads.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Unverified {
+pub struct UnverifiedSecrets {
     /// The secrets that this host received after the other hosts. They are listed until the host
     /// has taken a backup.
     #[serde(default, rename = "unverified_secrets", skip_serializing_if = "BTreeSet::is_empty")]
@@ -107,7 +107,7 @@ impl SecretName {
 impl Secrets {
     /// The secrets that are set, each with its access key ID or an empty string. The inventory
     /// reveals no more than a state does.
-    pub fn inventory(&self) -> Inventory {
+    pub fn inventory(&self) -> SecretInventory {
         let id = |key: &Option<Credentials>| Some(key.as_ref()?.access_key_id.clone());
         let present =
             |text: Option<&String>| text.is_some_and(|text| !text.is_empty()).then(String::new);

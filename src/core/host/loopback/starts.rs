@@ -249,8 +249,10 @@ async fn a_host_that_accepts_the_connection_keeps_the_whole_timeout() {
         profile.timing.brief = Some(Duration::from_secs(1));
     });
     slow.port = proxy.port();
-    let error =
-        pool(&sshd).reach(&slow, crate::Patience::BriefOnce).await.expect_err("nothing answers");
+    let error = pool(&sshd)
+        .reach(&slow, crate::Patience::BriefUnlessRecentlyFailed)
+        .await
+        .expect_err("nothing answers");
     assert!(matches!(error, Error::Timeout { seconds: 2, .. }), "{error:?}");
 }
 

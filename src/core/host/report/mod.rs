@@ -16,7 +16,7 @@ use tokio::{sync::Mutex, time::Instant};
 pub(crate) use self::lookup::Question;
 use crate::{
     NodeErrorKind,
-    codec::{ANSWER_LIMIT, Sent as _},
+    codec::{MAX_RESPONSE_BYTES, Sent as _},
     proto::Report,
     session::Session,
     text::Tail,
@@ -74,9 +74,9 @@ impl Reporter {
                     ChannelMsg::Failure | ChannelMsg::Close => break,
                     _ => {}
                 }
-                if output.len() > 2 * ANSWER_LIMIT {
+                if output.len() > 2 * MAX_RESPONSE_BYTES {
                     let _ = channel.close().await;
-                    return Err(NodeErrorKind::TooLarge { limit_mib: ANSWER_LIMIT >> 20 });
+                    return Err(NodeErrorKind::TooLarge { limit_mib: MAX_RESPONSE_BYTES >> 20 });
                 }
             }
             decode(&output).ok_or_else(|| {

@@ -211,7 +211,8 @@ impl Catalog {
                     name: (*name).to_owned(),
                     r#type: ty.to_json().to_string().into_bytes(),
                     allow_null_value: false,
-                    // Such a function inspects a structure, which is known before its values.
+                    // A function with a dynamic parameter inspects the structure of its argument,
+                    // which is known even while the values in it are unknown.
                     allow_unknown_values: *ty == Type::Dynamic,
                     description: (*description).to_owned(),
                     description_kind: StringKind::Markdown.into(),

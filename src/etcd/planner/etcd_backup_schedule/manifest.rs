@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::desired::Desired;
 use crate::{
-    backup::{SecretName, Unverified},
+    backup::{SecretName, UnverifiedSecrets},
     name::NodeKey,
     observation::facts::HostFacts,
 };
@@ -25,7 +25,7 @@ pub struct Manifest {
     /// The arguments that an import recovers. Opaque to the planner.
     pub record: String,
     #[serde(flatten)]
-    pub unverified: Unverified,
+    pub unverified: UnverifiedSecrets,
 }
 
 impl Manifest {
@@ -37,7 +37,7 @@ impl Manifest {
             node: key.clone(),
             secrets_version: desired.secrets_version,
             record: desired.record.clone(),
-            unverified: Unverified::default(),
+            unverified: UnverifiedSecrets::default(),
         }
     }
 

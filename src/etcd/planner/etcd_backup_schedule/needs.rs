@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use formats::{
-    backup::{Inventory, SecretName},
+    backup::{SecretInventory, SecretName},
     text::word,
 };
 
@@ -14,7 +14,7 @@ use crate::backup::AccessKey;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Needs {
     /// The secrets that at least one host requires.
-    pub(super) required: Inventory,
+    pub(super) required: SecretInventory,
     pub(super) has_ping: bool,
     /// Whether the previous configuration has the same `secrets_version`.
     pub(super) is_version_applied: bool,

@@ -15,7 +15,7 @@
 
 use std::collections::BTreeSet;
 
-use formats::backup::{Encryption, Inventory, SecretName, Unverified, secrets_file};
+use formats::backup::{Encryption, SecretInventory, SecretName, UnverifiedSecrets, secrets_file};
 use model::Diagnostic;
 
 use super::{View, config::Config, desired::Desired, manifest::Manifest, needs::Needs};
@@ -67,7 +67,7 @@ pub struct SecretsUpdate {
     /// Whether the host has no intact secrets of this version.
     pub replaces_file: bool,
     /// What a backup on this host verifies next.
-    pub unverified: Unverified,
+    pub unverified: UnverifiedSecrets,
     /// The nodes that have this version, and therefore the right secrets.
     pub reference_nodes: Vec<NodeKey>,
     /// The other nodes that could have it, but are unreachable.
@@ -97,7 +97,7 @@ impl SecretsUpdate {
             let names = if is_kept(name, id) { &mut update.kept } else { &mut update.written };
             names.insert(name.clone());
         }
-        let optional = stored.into_iter().flat_map(Inventory::keys);
+        let optional = stored.into_iter().flat_map(SecretInventory::keys);
         update.kept.extend(optional.filter(|name| is_optional(needs, name)).cloned());
 
         let has_version = |key| observed.host(key).is_some_and(|host| has_version(desired, host));
@@ -150,7 +150,7 @@ fn has_version(desired: &Desired, host: &HostFacts) -> bool {
 }
 
 /// The secrets of a host, if they have the configured version and are as they were written.
-pub fn intact<'a>(desired: &Desired, host: &'a HostFacts) -> Option<&'a Inventory> {
+pub fn intact<'a>(desired: &Desired, host: &'a HostFacts) -> Option<&'a SecretInventory> {
     let file = host.files.get(&secrets_file(&desired.name))?;
     (has_version(desired, host) && !file.is_edited()).then_some(&file.secrets)
 }

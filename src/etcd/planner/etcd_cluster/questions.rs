@@ -118,7 +118,7 @@ pub fn questions(stage: Stage, view: &View) -> Vec<Question> {
 /// Whether a creation can use, or is blocked by, data that is already on its hosts.
 fn has_old_data(view: &View) -> bool {
     let desired = &view.desired;
-    desired.trust != Trust::Kept
+    desired.trust != Trust::PreviousTool
         && (desired.restore.is_some() || has_unmanaged_data(desired, &view.observed))
 }
 

@@ -128,7 +128,7 @@ impl OnHosts for Desired {
     }
 
     fn announce_creation(&self, answers: &Answers) -> Vec<String> {
-        if self.trust == Trust::Kept {
+        if self.trust == Trust::PreviousTool {
             return takeover::announce(self);
         }
         let note = "keep the users and roles of the snapshot, because the saved ones are unusable";

@@ -181,7 +181,7 @@ fn member(desired: &Desired, observed: &Observed, key: &NodeKey) -> Member {
 fn next_expiry(desired: &Desired, observed: &Observed) -> Option<Expiry> {
     let earliest_on_host = |key: &NodeKey, host: &HostFacts| {
         let expiry = |role: Role| {
-            let stem = if desired.trust == Trust::Kept && role != Role::Client {
+            let stem = if desired.trust == Trust::PreviousTool && role != Role::Client {
                 kept_stem(&desired.name, key, role)
             } else {
                 desired.certificate_stem(key, role.as_str())

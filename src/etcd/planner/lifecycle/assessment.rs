@@ -36,10 +36,10 @@ pub struct Update<D: OnHosts> {
     pub desired: Result<D, Vec<AttributeName>>,
     /// The facts of the refresh.
     pub refreshed: Observed,
-    /// The machines that the nodes' new settings lead to.
+    /// Which machine each node reaches with its new connection settings.
     pub machines: Machines,
     /// Whether a setting changes that affects no host, such as `deletion_protection`.
-    pub stores_settings: bool,
+    pub changes_settings: bool,
 }
 
 /// How an update proceeds, which determines what its plan observes.
@@ -56,7 +56,8 @@ pub enum UpdateMode<D: OnHosts> {
 /// What the plan of a creation depends on.
 #[derive(Clone, Debug)]
 pub struct Creation<D: OnHosts> {
-    /// The steps are announced as configured, whichever backup the observations select.
+    /// The configuration from which the steps are announced. Unlike the one in `view`, it does not
+    /// depend on which backup the observations select.
     configured: D,
     /// The observations.
     pub view: View<D>,
@@ -129,8 +130,9 @@ impl<D: OnHosts> Update<D> {
             before: self.before.clone(),
             known: known.clone(),
             connection_changed: !self.machines.probed.hosts.is_empty(),
-            // Core also plans an update before a destroy, which can succeed only with this setting.
-            stores_settings_only: self.stores_settings || forgets_unreachable,
+            // Terraform also plans an update before a destroy. If hosts are unreachable, that
+            // destroy needs `forget_unreachable`, so the update must not fail because of them.
+            stores_settings_only: self.changes_settings || forgets_unreachable,
             ..View::of(self.before.iter().fold(desired.clone(), D::with_previous), observed)
         }))
     }
@@ -187,8 +189,8 @@ impl<D: OnHosts> Update<D> {
         }
         let mut steps = forecast.steps;
         let mut consent = forecast.consent;
-        let place = if view.leaves_first() { 0 } else { steps.len() };
-        steps.splice(place..place, departures(view));
+        let position = if view.leaves_first() { 0 } else { steps.len() };
+        steps.splice(position..position, departures(view));
         steps.splice(0..0, timer_helper::step(&view.desired, &view.observed));
         let has_login_drift = !read_only::drift(&view.desired, &view.observed).is_empty();
         steps.extend(read_only::step(&self.prior, &self.configured, has_login_drift));
@@ -215,7 +217,7 @@ impl<D: OnHosts> Update<D> {
             || view.connection_changed
             || view.has_new_machine()
             || view.before.as_ref().is_some_and(|before| before.differs_from(&view.desired))
-            || (self.stores_settings && prior_reports.status.as_deref() != Some(READY));
+            || (self.changes_settings && prior_reports.status.as_deref() != Some(READY));
         if is_status_unknown || are_steps_unknown || differs {
             for reason in forecast.blocked {
                 let summary = format!("{what}: part of the change is blocked");
@@ -317,7 +319,7 @@ mod tests {
         let cases = [(true, "ready", false), (true, "sick", true), (false, "sick", false)];
         for (changes, status, is_deferred) in cases {
             let found = assessed(|update| {
-                (update.stores_settings, update.prior.reports.status) = (changes, status.into());
+                (update.changes_settings, update.prior.reports.status) = (changes, status.into());
             });
             assert_eq!(found.is_status_unknown, is_deferred);
         }

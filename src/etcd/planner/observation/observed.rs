@@ -29,8 +29,8 @@ pub struct Observed {
     /// The last known machine IDs of nodes that were not found on their hosts this time.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     machines: BTreeMap<NodeKey, String>,
-    /// The serial numbers that earlier observations found revoked, for hosts that replace all
-    /// others.
+    /// The serial numbers that earlier observations found revoked. They are kept here so that they
+    /// survive when every host is replaced.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     revoked: BTreeSet<u64>,
     /// The controller's time from before to after the observation, if it was noted.
@@ -44,8 +44,9 @@ pub struct Planned {
     /// The disruptions that it has announced.
     #[serde(default, skip_serializing_if = "Consent::is_empty")]
     pub consent: Consent,
-    /// The digests of the plan's configuration, if the apply records a generation. Core applies
-    /// `ignore_changes` only to the configuration of a plan.
+    /// The digests of the plan's configuration, if the apply records a generation. The apply cannot
+    /// recompute them, because Terraform passes it the configuration without `ignore_changes`
+    /// applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digests: Option<Digests>,
 }

@@ -23,7 +23,7 @@ pub enum Place {
     Status,
     Problems,
     /// The `status` and `doctor` commands. A plan fails instead, or has more information.
-    Commands,
+    StatusAndDoctor,
     /// Only `doctor`. The problem is advice, or takes too long to observe in a plan.
     Doctor,
 }
@@ -127,7 +127,7 @@ kinds! {
         "The read-only login cannot observe a resource",
         "Create the user on each host, and apply read_only_user with the full login.",
         NoRule("It concerns the provider's access, which Prometheus does not use.");
-    NothingFound(Unknown, Commands):
+    NothingFound(Unknown, StatusAndDoctor):
         "No cluster or CA was found",
         "Check --state and --host.",
         Rules(&["EtcdIsNotScraped"]);
@@ -135,7 +135,7 @@ kinds! {
         "A host, user or role differs from the configuration",
         "Review a plan, and apply it.",
         NEEDS_CONFIGURATION;
-    Unmanageable(Warning, Commands):
+    Unmanageable(Warning, StatusAndDoctor):
         "A host has lost its records, or has those of another resource",
         "Follow the error of a plan.",
         NEEDS_CONFIGURATION;
@@ -155,7 +155,7 @@ kinds! {
         "etcd denies the provider access",
         "Give the provider's user the root role.",
         Rules(&["EtcdBackupFails"]);
-    UnusedUsers(Warning, Commands):
+    UnusedUsers(Warning, StatusAndDoctor):
         "A cluster without a known `etcd_rbac` has users, but no authentication",
         "Apply the cluster's etcd_rbac. If authentication is disabled deliberately, delete the \
          users.",

@@ -238,7 +238,8 @@ fn certificate_rules() -> Vec<Alert> {
             "{{ $labels.path }} on {{ $labels.instance }} is about to expire, has expired or is \
              missing",
         ),
-        // A failed dry run is repeated with each run of the timer.
+        // A dry run is a trial renewal. The timer repeats a failed one on every run, so a failure
+        // that has lasted an hour is not transient.
         rule(
             "EtcdCertificateRenewalFails",
             &format!(
@@ -250,7 +251,8 @@ fn certificate_rules() -> Vec<Alert> {
             "{{ $labels.path }} on {{ $labels.instance }} cannot be renewed, or its renewal is \
              overdue",
         ),
-        // Each host probes every 15 to 20 minutes, so this outlasts one probe during a restart. A
+        // Each host probes every 15 to 20 minutes, so waiting 25m ignores one failed probe, such as
+        // during a restart. The inner `max` lets a host pass if any CA node answers, because a
         // standby may be stopped.
         rule(
             "EtcdCaIsDown",

@@ -30,7 +30,7 @@ pub fn problems() -> String {
             Place::Drift => "`drift`",
             Place::Status => "`status`",
             Place::Problems => "`problems`",
-            Place::Commands => "Both commands",
+            Place::StatusAndDoctor => "Both commands",
             Place::Doctor => "`doctor` only",
         };
         let alert = match alert {

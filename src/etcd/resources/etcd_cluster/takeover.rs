@@ -35,7 +35,7 @@ pub(super) async fn query(target: &Target<Desired>, stage: Stage, view: &mut Vie
         has_new_credentials = named.is_some()
             && view.before.as_ref().is_some_and(|before| before.adoption.credentials != *named);
     }
-    if !(is_creation || has_new_credentials) || desired.trust != Trust::Kept {
+    if !(is_creation || has_new_credentials) || desired.trust != Trust::PreviousTool {
         return;
     }
     if stage == Stage::PlanCreation {

@@ -56,7 +56,9 @@ impl Members {
     /// Gives up quickly on each host but the last, because any one of them can answer.
     pub(super) fn with_brief_patience(mut self) -> Self {
         let last = self.hosts.keys().last().cloned();
-        self.hosts.set_patience(host::Patience::BriefOnce, |key| Some(key) != last.as_ref());
+        self.hosts.set_patience(host::Patience::BriefUnlessRecentlyFailed, |key| {
+            Some(key) != last.as_ref()
+        });
         self
     }
 

@@ -34,12 +34,12 @@ pub(super) type HostResult = Result<ObserveResponse, Unobserved>;
 pub(crate) struct Unobserved {
     pub(crate) reason: String,
     /// Whether the host answers, and the read-only login lacks what it needs there.
-    pub(super) is_unreported: bool,
+    pub(super) is_read_only_failure: bool,
 }
 
 impl From<String> for Unobserved {
     fn from(reason: String) -> Self {
-        Self { reason, is_unreported: false }
+        Self { reason, is_read_only_failure: false }
     }
 }
 
@@ -63,7 +63,7 @@ impl HostAccess {
         Self {
             pool: context.pool.clone(),
             route: Box::new(move |node| context.logins.known_target(node)),
-            patience: Patience::BriefOnce,
+            patience: Patience::BriefUnlessRecentlyFailed,
             timeout: DATA_SOURCE_TIMEOUT,
             login_hint: "check the provider's ssh block and the settings of the node",
         }
@@ -72,9 +72,9 @@ impl HostAccess {
     /// One problem for each of `hosts` that failed in `results`.
     pub(crate) fn unreachable(&self, hosts: &[NodeConfig], results: &HostResults) -> Vec<Problem> {
         let problem = |node: &NodeConfig| {
-            let Unobserved { reason, is_unreported } =
+            let Unobserved { reason, is_read_only_failure } =
                 self.reachable_target(node, results).err()?;
-            Some(if is_unreported {
+            Some(if is_read_only_failure {
                 Problem::new(ProblemKind::NotReported, reason)
             } else {
                 Problem::new(
@@ -140,7 +140,7 @@ impl HostAccess {
     ) -> Result<T, Unobserved> {
         let failed = |reason, is_down: bool| Unobserved {
             reason,
-            is_unreported: target.profile.is_read_only && !is_down,
+            is_read_only_failure: target.profile.is_read_only && !is_down,
         };
         let call = async {
             let node = self.pool.reach(target, self.patience).await;

@@ -30,7 +30,7 @@ pub(super) async fn add_old_members(
     for (key, result) in join_all(calls).await {
         match result {
             Ok(response) => store_old_members(desired, observed, key, response),
-            Err(error) if error.is_unreported => {
+            Err(error) if error.is_read_only_failure => {
                 unreported.insert(key.clone(), error.reason);
             }
             // The old members are then not known to be healthy.

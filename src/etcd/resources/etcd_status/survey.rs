@@ -360,7 +360,7 @@ fn to_facts(
     results: BTreeMap<NodeKey, Result<HostFacts, Unobserved>>,
 ) -> (facts::Facts, Option<Problem>) {
     let unreported = results.iter().filter_map(|(key, result)| {
-        let error = result.as_ref().err().filter(|error| error.is_unreported)?;
+        let error = result.as_ref().err().filter(|error| error.is_read_only_failure)?;
         Some((key.clone(), error.reason.clone()))
     });
     let unknown =

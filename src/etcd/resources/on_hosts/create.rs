@@ -101,7 +101,7 @@ async fn try_create<K: ResourceType>(
     // Before locking: find errors that the user must fix, and the order in which to lock the
     // machines.
     let view = observe_and_check::<K>(&target, change).await?;
-    reservation::begin(&context, &owner, &view.observed.hosts)?;
+    reservation::reserve_name_on_machines(&context, &owner, &view.observed.hosts)?;
     let locked = session::lock(&target.hosts, &owner, &view.observed.hosts)
         .await
         .map_err(|error| reservation::start_failed(&target.desired, &error))?;

@@ -82,7 +82,7 @@ async fn try_delete<K: ResourceType>(
     let context = ready(setup)?;
     let mut target = Target::read::<K>(&context, state)?;
     // A host is forgotten only after the whole connect timeout.
-    target.hosts.set_patience(host::Patience::FullOnce, |_| true);
+    target.hosts.set_patience(host::Patience::FullUnlessRecentlyFailed, |_| true);
     let age_diagnostics = generation::check_removal::<K>(&target, state).await;
     if age_diagnostics.has_errors() {
         return Err(age_diagnostics);

@@ -88,7 +88,7 @@ pub(super) fn leaving<K: ResourceType>(
     before.nodes.entries.retain(|key, _| is_leaving(key));
     let Some(desired) = before.desired else { return Ok(None) };
     let mut target = Target::new(context, &before.nodes, None, desired)?;
-    target.hosts.set_patience(Patience::FullOnce, |_| true);
+    target.hosts.set_patience(Patience::FullUnlessRecentlyFailed, |_| true);
     Ok(Some(target))
 }
 

@@ -41,7 +41,7 @@ pub(super) async fn plan<K: ResourceType>(
 ) -> Plan<K::Config> {
     let mut draft = Draft::<K>::read(setup, &change);
     let mut private = change.private.clone();
-    reservation::note::<K::Desired>(setup, change.prior.common());
+    reservation::record_in_state::<K::Desired>(setup, change.prior.common());
     match Observed::load(&private) {
         _ if change.is_creation() => draft.plan_creation().await,
         Ok(known) => {
@@ -163,7 +163,7 @@ impl<'a, K: ResourceType> Draft<'a, K> {
             prior: change.prior.common().clone(),
             configured: change.config.common().clone(),
             refreshed: known.clone(),
-            stores_settings: with_settings(&change.prior, planned) != change.prior,
+            changes_settings: with_settings(&change.prior, planned) != change.prior,
         }
     }
 
@@ -197,7 +197,13 @@ impl<'a, K: ResourceType> Draft<'a, K> {
         reservation::reserve_ports(hosts, view, diagnostics);
         // A resource that keeps its ID replaces nothing.
         if desired.id().is_empty() {
-            match reservation::plan(hosts, &owner, K::Desired::WHAT, &facts, diagnostics) {
+            match reservation::reserve_planned_name(
+                hosts,
+                &owner,
+                K::Desired::WHAT,
+                &facts,
+                diagnostics,
+            ) {
                 Ok(id) => view.replaced = id,
                 Err(protected) => return diagnostics.extend(protected),
             }

@@ -31,7 +31,7 @@ pub(super) async fn read<K: ResourceType>(
     let Ok(context) = ready(setup) else {
         return skip_refresh(setup, current);
     };
-    reservation::note::<K::Desired>(setup, current.state.common());
+    reservation::record_in_state::<K::Desired>(setup, current.state.common());
     let mut target = match Target::read::<K>(&context, &current.state) {
         Ok(target) => target.with_brief_attempts(),
         Err(diagnostics) => return Outcome::unchanged(current, diagnostics),

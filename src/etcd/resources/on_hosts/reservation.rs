@@ -21,7 +21,7 @@ use crate::{
 
 /// Records an object in the state, so that a later creation with its name is recognized as a
 /// replacement.
-pub(crate) fn note<D: OnHosts>(setup: &Setup, state: &Common) {
+pub(crate) fn record_in_state<D: OnHosts>(setup: &Setup, state: &Common) {
     let name = state.name.known().and_then(|name| Name::parse(name).ok());
     if let Ok(context) = ready(setup)
         && let Some(name) = name
@@ -45,7 +45,7 @@ pub(crate) fn check_replacement<D: OnHosts>(setup: &Setup, private: &[u8]) -> Di
 
 /// Reserves the name of a planned creation, and returns the ID of the object that it replaces.
 /// Fails if that object is protected from deletion.
-pub(crate) fn plan(
+pub(crate) fn reserve_planned_name(
     hosts: &Hosts,
     owner: &str,
     what: &str,
@@ -84,7 +84,11 @@ pub(crate) fn reserve_ports(
 
 /// Reserves the name on the observed machines when a creation starts. Fails if another creation in
 /// this run has it.
-pub(crate) fn begin(context: &Context, owner: &str, facts: &Facts) -> Result<(), Diagnostics> {
+pub(crate) fn reserve_name_on_machines(
+    context: &Context,
+    owner: &str,
+    facts: &Facts,
+) -> Result<(), Diagnostics> {
     let machines = facts.values().filter_map(Fact::known);
     let machines = machines.map(|host| host.machine_id.as_str());
     if context.names.reserve(When::Created, owner, machines) {

@@ -47,15 +47,15 @@ impl<D: OnHosts> Target<D> {
         hosts.set_patience(Patience::Brief, |_| D::FAILS_OVER && desired.nodes().len() > 1);
         // Only the CA stores the keys of its hosts, and passes them on in `issuer`.
         let mut ca = Hosts::known(context, issuer.map_or(&none, |handle| &handle.nodes))?;
-        ca.set_patience(Patience::FullOnce, |_| true);
+        ca.set_patience(Patience::FullUnlessRecentlyFailed, |_| true);
         Ok(Self { hosts, ca, desired })
     }
 
     /// For a refresh or the plan after it, which change nothing: a dead host costs them one brief
     /// attempt in all.
     pub(crate) fn with_brief_attempts(mut self) -> Self {
-        self.hosts.set_patience(Patience::BriefOnce, |_| true);
-        self.ca.set_patience(Patience::BriefOnce, |_| true);
+        self.hosts.set_patience(Patience::BriefUnlessRecentlyFailed, |_| true);
+        self.ca.set_patience(Patience::BriefUnlessRecentlyFailed, |_| true);
         self
     }
 

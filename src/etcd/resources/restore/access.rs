@@ -34,15 +34,16 @@ impl Records<'_> {
         let mut saved = Saved::default();
         let mut usable = all.clone();
         usable.retain(|name| {
-            name.history() == source || !catalogue.is_abandoned(name.history(), lineage)
+            name.cluster_identity() == source
+                || !catalogue.is_abandoned(name.cluster_identity(), lineage)
         });
         let mut current = RecordName::with_rules(&usable, lineage);
         // An operator who names a later incarnation has an outdated state.
         if current.is_empty() || source.relative_to(lineage.identity()) == Relation::Later {
             current = RecordName::with_rules(&usable, &Lineage::latest_of(source.id));
         }
-        let own_id = current.first().map(|name| name.history().id);
-        let newest_id = all.first().map(|name| name.history().id);
+        let own_id = current.first().map(|name| name.cluster_identity().id);
+        let newest_id = all.first().map(|name| name.cluster_identity().id);
         saved.newer_id = newest_id.filter(|id| Some(*id) != own_id).map(str::to_owned);
         let mut others = RecordName::with_revocations(&all);
         others.retain(|name| !current.contains(name));

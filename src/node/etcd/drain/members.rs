@@ -32,8 +32,8 @@ pub(super) fn all(root: &Root) -> Result<Vec<Member>, Failed> {
         }
         let found = owner.items.keys().find_map(|path| {
             let name = path.rsplit('/').next()?.strip_suffix(member::CONFIGURATION_SUFFIX)?;
-            let placed = local::read(root, path).ok();
-            let query = placed.as_ref().map(local::query);
+            let configuration = local::read(root, path).ok();
+            let query = configuration.as_ref().map(local::query);
             Some((name.to_owned(), query.or_else(|| local::advertised(root, owner, path))?))
         });
         let (name, query) = found.unzip();

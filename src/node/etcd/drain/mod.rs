@@ -62,7 +62,10 @@ pub(crate) async fn drain(wait: Option<Duration>) -> Result<String, String> {
             Outcome::Drained(report) => return Ok(log(&root, "drain", report)),
             Outcome::Impossible(reason) => (reason, Duration::ZERO),
             Outcome::NotNow(reason) => (reason, wait.unwrap_or_default()),
-            // The lease may be left from a drain that has ended. Each election restarts its TTL.
+            // Each drain takes an etcd lease that excludes other drains, and lets it expire (see
+            // `attempt.rs`). The lease may thus belong to a drain that has ended, so this one waits
+            // even without `--wait`. It waits for several TTLs, because each leader election
+            // restarts the TTL.
             Outcome::Leased(reason) => (reason, wait.unwrap_or(3 * LEASE_TTL)),
         };
         if started.elapsed() >= limit {

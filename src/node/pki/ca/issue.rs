@@ -1,8 +1,8 @@
 //! `etcd-node issue`: issues a short-lived client certificate to a user who may run only this
 //! command through sudo.
 //!
-//! That user is not trusted. The sudo rule fixes the arguments, the names come from the register,
-//! and none of the user's files is read or written.
+//! That user is not trusted. The sudo rule fixes the arguments, the certificate's DNS name comes
+//! from the CA's [`Register`] of clusters, and none of the user's files is read or written.
 
 use std::io::{self, Read};
 
@@ -66,8 +66,8 @@ fn issue(root: &Root, cluster: &Name, ca: &Name, csr_pem: String) -> Result<Stri
     let instance = instance.map_err(|error| Failed::invalid(ca.as_str(), error.to_string()))?;
     let directory = ca::directory(instance.as_ref());
     check_active(root, &directory)?;
-    let place = root.checked_path(&directory)?;
-    let client_name = Register::load(&place)?.client_names.remove(cluster.as_str());
+    let ca_path = root.checked_path(&directory)?;
+    let client_name = Register::load(&ca_path)?.client_names.remove(cluster.as_str());
     let client_name = client_name.ok_or_else(|| {
         Failed::invalid(
             cluster.as_str(),
@@ -83,6 +83,6 @@ fn issue(root: &Root, cluster: &Name, ca: &Name, csr_pem: String) -> Result<Stri
         lifetime_seconds: LIFETIME_S,
         ..SignRequest::default()
     };
-    let signed = short_lived::sign(&place, &request)?;
+    let signed = short_lived::sign(&ca_path, &request)?;
     Ok(signed.chain_pem + &signed.root_pem)
 }

@@ -34,7 +34,7 @@ pub(super) fn file_name(
 pub(super) fn installer(
     config: &InstallerConfig,
     variant: &Variant,
-    short: &str,
+    short_id: &str,
     diagnostics: &mut Diagnostics,
 ) -> Option<Installer> {
     let repository = config.repository.or_default();
@@ -58,7 +58,7 @@ pub(super) fn installer(
         return None;
     }
     let tag =
-        config.tag.cloned().unwrap_or_else(|| reference::default_tag(variant, platform, short));
+        config.tag.cloned().unwrap_or_else(|| reference::default_tag(variant, platform, short_id));
     if let Some(fault) = reference::tag_error(&tag) {
         diagnostics.error(Config::INSTALLER.member(InstallerConfig::TAG), "Invalid tag", fault);
     }

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use formats::{
     backup::{
-        self, BackupName, Catalogue, Encryption, Fence, Job, Manifest, Owner, Record, Sealed,
-        SecretName, access,
+        self, BackupName, Catalogue, ClusterSchedule, Encryption, Fence, Job, Manifest, Record,
+        Sealed, SecretName, access,
         delta::{self, Entry, Progress, Timeline},
     },
     name::{Name, NodeKey},
@@ -31,8 +31,8 @@ fn json(value: &impl serde::Serialize) -> String {
     serde_json::to_string(value).expect("plain data")
 }
 
-fn owner(job: &Job) -> Owner<'_> {
-    Owner { cluster_id: &job.cluster_id, schedule: job.name.as_str() }
+fn owner(job: &Job) -> ClusterSchedule<'_> {
+    ClusterSchedule { cluster_id: &job.cluster_id, schedule: job.name.as_str() }
 }
 
 /// The folder of a cluster's deltas.
@@ -62,7 +62,7 @@ impl World {
 
     /// Fails if a later incarnation has a marker, and otherwise ensures the job's own.
     pub(crate) fn fence(&mut self, job: &Job) -> CallResult {
-        let (folder, history) = (job.folder(), job.history());
+        let (folder, history) = (job.folder(), job.cluster_identity());
         match history.fence(&self.list(&format!("{folder}{}", history.marker_prefix()))) {
             Fence::Current => {}
             Fence::Unmarked => self.put(folder + &history.marker(), Vec::new()),

@@ -73,7 +73,7 @@ pub(super) async fn save_access(
             let job = ["k8s", "ca"]
                 .into_iter()
                 .flat_map(|name| world.job(key, name))
-                .find(|job| job.history().id == request.cluster_id);
+                .find(|job| job.cluster_identity().id == request.cluster_id);
             job.iter().try_for_each(|job| world.save_access(key, job))?;
             Ok(wire::SaveAccessResponse { schedules: job.is_some().into() })
         })

@@ -96,7 +96,7 @@ pub(super) async fn list_backups(
                 return failed(Kind::NotFound, "the schedule has another destination");
             }
             let mut backups = complete(&world.list(&job.folder()));
-            backups.retain(|(name, _)| name.history().id == job.history().id);
+            backups.retain(|(name, _)| name.cluster_identity().id == job.cluster_identity().id);
             let latest = backups.iter().take(request.limit as usize).map(|(name, size)| {
                 wire::StoredBackup {
                     path: name.snapshot(),

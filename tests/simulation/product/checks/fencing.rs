@@ -57,7 +57,8 @@ impl Run {
                 findings.push("a lost host has changed the backups of the current cluster");
             }
             // A recovery without the state has another ID, and fences nothing.
-            let is_fenced = reads_markers && host.job.history().id == current.history().id;
+            let is_fenced =
+                reads_markers && host.job.cluster_identity().id == current.cluster_identity().id;
             if is_fenced && objects_of(&world, &host.job.cluster_id) != before[1] {
                 findings.push("a superseded cluster has continued its backups");
             }

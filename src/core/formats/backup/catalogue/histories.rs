@@ -22,7 +22,7 @@ impl Catalogue {
         let snapshots = self.snapshots.iter().filter(|name| !self.is_postdated(name));
         let snapshots = snapshots.map(|name| (name.cluster_id.clone(), name.taken_s));
         let records = self.files.iter().filter_map(|file| RecordName::parse(&file.path));
-        let records = records.map(|name| (name.history().to_string(), name.at_s));
+        let records = records.map(|name| (name.cluster_identity().to_string(), name.at_s));
         let mut writes = BTreeMap::new();
         for (history, at_s) in snapshots.chain(records) {
             let newest_delta_s =
@@ -66,7 +66,8 @@ impl Catalogue {
                 Some(file.written_s).filter(|at_s| *at_s > 0),
             ))
         });
-        let snapshots = self.snapshots.iter().map(|name| (name.history(), Some(name.taken_s)));
+        let snapshots =
+            self.snapshots.iter().map(|name| (name.cluster_identity(), Some(name.taken_s)));
         let mut starts = BTreeMap::new();
         for (history, at_s) in markers.chain(snapshots) {
             let earliest_s = starts.entry(history).or_insert(i64::MAX);

@@ -9,7 +9,7 @@ use crate::{
 impl Catalogue {
     /// Sentences for a plan: whose backup a choice is, and what the store has beyond it.
     pub fn remarks(&self, lineage: &Lineage, choice: &Choice) -> Vec<String> {
-        let history = choice.snapshot.history();
+        let history = choice.snapshot.cluster_identity();
         let mut sentences = Vec::new();
         let time = |at_s: i64| rfc3339(at_s.saturating_mul(1000));
         let current = self.of(&Lineage::latest_of(history.id));
@@ -63,8 +63,9 @@ impl Catalogue {
                 time(at_s)
             ));
         }
-        let is_skipped =
-            |name: &&BackupName| name.history().id == history.id && self.is_postdated(name);
+        let is_skipped = |name: &&BackupName| {
+            name.cluster_identity().id == history.id && self.is_postdated(name)
+        };
         sentences.extend(self.snapshots.iter().rfind(is_skipped).map(|name| {
             format!(
                 "{} never counts as the latest, because it is dated more than an hour after the \
@@ -79,7 +80,8 @@ impl Catalogue {
                     .to_owned(),
             );
         }
-        let stale = self.stale_snapshots().into_iter().rfind(|name| name.history() == history);
+        let stale =
+            self.stale_snapshots().into_iter().rfind(|name| name.cluster_identity() == history);
         sentences.extend(stale.map(|name| {
             format!(
                 "{} does not count as the latest, because it was taken without quorum and another \

@@ -71,7 +71,7 @@ impl Catalogue {
     pub fn skip_deltas(&self, search: &Search<'_>, margin_s: i64, path: &str) -> Option<String> {
         let (series, name) = path.split_once('/')?;
         let (history, schedule) = series.split_once('-')?;
-        let at_s = Entry::owning(name)?.at_s;
+        let at_s = Entry::for_object(name)?.at_s;
         let spans = self.spans(search, history, schedule).into_iter();
         let ahead = spans.filter(|span| at_s <= span.end().saturating_add(margin_s));
         match ahead.map(|span| span.start() - margin_s).min() {

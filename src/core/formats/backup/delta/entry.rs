@@ -5,7 +5,7 @@ use std::fmt;
 use time::{OffsetDateTime, PrimitiveDateTime};
 
 use crate::{
-    backup::{name::INSTANT, retention::Owner},
+    backup::{name::INSTANT, retention::ClusterSchedule},
     name::Name,
 };
 
@@ -20,7 +20,7 @@ pub fn folder(prefix: &str, cluster: &Name) -> String {
 }
 
 /// The subfolder of one schedule.
-pub fn series(owner: Owner<'_>) -> String {
+pub fn series(owner: ClusterSchedule<'_>) -> String {
     format!("{}-{}/", owner.cluster_id, owner.schedule)
 }
 
@@ -93,7 +93,7 @@ impl Entry {
     }
 
     /// The entry that an object belongs to: itself, or the delta of a manifest.
-    pub(in crate::backup) fn owning(path: &str) -> Option<Self> {
+    pub(in crate::backup) fn for_object(path: &str) -> Option<Self> {
         match path.strip_suffix(MANIFEST) {
             Some(stem) => Self::parse(&format!("{stem}{DELTA}")),
             None => Self::parse(path),
@@ -137,7 +137,7 @@ mod tests {
         assert!(!path.starts_with(&hour_prefix(entry.at_s - 1802)));
         assert_eq!(Entry::parse(path).as_ref(), Some(&entry));
         assert_eq!(Entry::parse(&entry.manifest()), None);
-        assert_eq!(Entry::owning(&entry.manifest()), Some(entry));
+        assert_eq!(Entry::for_object(&entry.manifest()), Some(entry));
         let marker = base("a", 0, 5, 7);
         assert_eq!(Entry::parse(&marker.path()), Some(marker));
         for other in [

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use super::{Chains, Entry, EntryKind, Timeline, Window, series};
-use crate::backup::{BackupName, Listed, Owner};
+use crate::backup::{BackupName, ClusterSchedule, Listed};
 
-pub(super) const OWNER: Owner<'_> = Owner { cluster_id: "0123456789abcdef", schedule: "k8s" };
+pub(super) const OWNER: ClusterSchedule<'_> =
+    ClusterSchedule { cluster_id: "0123456789abcdef", schedule: "k8s" };
 
 pub(super) fn delta(membership: &str, at_s: i64, from: i64, to: i64) -> Entry {
     let timeline = Timeline { membership: membership.to_owned(), epoch: 0 };

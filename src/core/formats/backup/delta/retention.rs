@@ -6,7 +6,7 @@ use super::{
     entry::{Entry, series},
     window::Chains,
 };
-use crate::backup::{listed::Listed, name::BackupName, retention::Owner};
+use crate::backup::{listed::Listed, name::BackupName, retention::ClusterSchedule};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Expiry {
@@ -20,7 +20,7 @@ pub struct Expiry {
 /// window is kept regardless of age. `files` is a listing of the folder of deltas.
 pub fn expiry(
     files: &[Listed],
-    owner: Owner<'_>,
+    owner: ClusterSchedule<'_>,
     snapshots: &BTreeSet<BackupName>,
     oldest_s: i64,
 ) -> Expiry {
@@ -49,7 +49,7 @@ pub fn expiry(
         kept.extend(window.deltas.iter().filter(is_later));
     }
     let is_expired = |file: &&Listed| {
-        let entry = file.path.strip_prefix(&series).and_then(Entry::owning);
+        let entry = file.path.strip_prefix(&series).and_then(Entry::for_object);
         entry.is_some_and(|entry| entry.at_s < oldest_s && !kept.contains(&entry))
     };
     let expired = files.iter().filter(is_expired);

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::entry::{Entry, EntryKind, Timeline};
-use crate::backup::{listed::Listed, name::BackupName, retention::Owner};
+use crate::backup::{listed::Listed, name::BackupName, retention::ClusterSchedule};
 
 /// The listing of a cluster's folder of deltas.
 #[derive(Clone, Debug, Default)]
@@ -73,7 +73,7 @@ impl Chains {
     pub fn windows(&self, snapshots: &BTreeSet<BackupName>) -> Vec<Window> {
         let mut windows = Vec::new();
         for ((cluster_id, schedule), entries) in &self.series {
-            let owner = Owner { cluster_id, schedule };
+            let owner = ClusterSchedule { cluster_id, schedule };
             let (bases, deltas): (Vec<&Entry>, Vec<&Entry>) =
                 entries.iter().partition(|entry| entry.kind == EntryKind::Base);
             let exists = |base: &&Entry| snapshots.contains(&snapshot(owner, base));
@@ -86,7 +86,7 @@ impl Chains {
     }
 }
 
-fn snapshot(owner: Owner<'_>, base: &Entry) -> BackupName {
+fn snapshot(owner: ClusterSchedule<'_>, base: &Entry) -> BackupName {
     BackupName {
         taken_s: base.at_s,
         cluster_id: owner.cluster_id.to_owned(),
@@ -114,7 +114,7 @@ fn chains(mut deltas: Vec<&Entry>) -> Vec<Vec<Entry>> {
 }
 
 impl Window {
-    fn new(owner: Owner<'_>, bases: &[&Entry], deltas: Vec<Entry>) -> Option<Self> {
+    fn new(owner: ClusterSchedule<'_>, bases: &[&Entry], deltas: Vec<Entry>) -> Option<Self> {
         let start = deltas.first()?;
         let last = deltas.iter().max_by_key(|delta| (delta.to, delta.at_s))?;
         let fits = |base: &&Entry| {
@@ -135,8 +135,8 @@ impl Window {
         })
     }
 
-    pub(super) fn owner(&self) -> Owner<'_> {
-        Owner { cluster_id: &self.cluster_id, schedule: &self.schedule }
+    pub(super) fn owner(&self) -> ClusterSchedule<'_> {
+        ClusterSchedule { cluster_id: &self.cluster_id, schedule: &self.schedule }
     }
 
     pub(super) fn snapshot(&self, base: &Entry) -> BackupName {

@@ -12,8 +12,8 @@ use crate::{
 /// its creation fails.
 pub fn may_hold_data(desired: &Desired, observed: &Observed, notes: &Notes) -> bool {
     // Adopted members are healthy before the first step.
-    let serves =
-        desired.trust != Trust::Kept && !ClusterState::new(desired, observed).is_unavailable();
+    let serves = desired.trust != Trust::PreviousTool
+        && !ClusterState::new(desired, observed).is_unavailable();
     serves || observed.bootstrapped() || notes.is_bootstrapped()
 }
 

@@ -39,8 +39,8 @@ impl Route {
 /// How a running member is removed. A leader first transfers leadership, which saves an election.
 #[derive(Clone, Debug)]
 pub struct Handover {
-    /// Where the member may be reached, if it is the leader.
-    pub leader: Vec<Route>,
+    /// The routes by which to ask the member to transfer leadership. Empty if it is not the leader.
+    pub leader_routes: Vec<Route>,
     /// The ID of the next leader.
     pub successor: u64,
     /// The route of the removal.
@@ -54,14 +54,19 @@ impl Handover {
         let found = healthy.find_map(|key| Some((key.clone(), observed.member(key)?.member_id)));
         let (key, successor) = found.ok_or_else(|| no_healthy_member("new"))?;
         let leader = old_peer(observed).into_iter().filter(|old| old.leads && old.member_id == id);
-        Ok(Self { leader: leader.map(Route::Old).collect(), successor, route: Route::Own(key) })
+        Ok(Self {
+            leader_routes: leader.map(Route::Old).collect(),
+            successor,
+            route: Route::Own(key),
+        })
     }
 
     /// The handover from a new member of an abandoned migration to an old one.
     pub fn to_old(observed: &Observed, key: &NodeKey) -> Result<Self, Diagnostic> {
         let old = old_peer(observed).ok_or_else(|| no_healthy_member("old"))?;
-        let leader = observed.leads(key).then(|| Route::Own(key.clone())).into_iter().collect();
-        Ok(Self { leader, successor: old.member_id, route: Route::Old(old) })
+        let leader_routes =
+            observed.leads(key).then(|| Route::Own(key.clone())).into_iter().collect();
+        Ok(Self { leader_routes, successor: old.member_id, route: Route::Old(old) })
     }
 
     /// The handover from the member of a node that is removed or has moved.
@@ -77,8 +82,9 @@ impl Handover {
         // A node that has moved twice has two former members, and only the leader accepts the
         // transfer.
         let former = desired.change.former.iter().filter(|old| old.key == *key && leader == id);
-        let leader = former.map(|old| Route::Former(via.clone(), old.client_url.clone())).collect();
-        Ok(Self { leader, successor, route: Route::of(desired, observed, key)? })
+        let leader_routes =
+            former.map(|old| Route::Former(via.clone(), old.client_url.clone())).collect();
+        Ok(Self { leader_routes, successor, route: Route::of(desired, observed, key)? })
     }
 }
 

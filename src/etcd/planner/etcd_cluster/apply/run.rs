@@ -47,7 +47,7 @@ pub fn transient_fault(
 /// Whether a member exits because it was removed, which only the restored quorum can report. The
 /// next plan rejoins it, so nothing should wait for it.
 pub fn awaits_rejoin(state: &ClusterState<'_>, key: &NodeKey) -> bool {
-    state.desired.trust != Trust::Kept && state.absent().contains(&key)
+    state.desired.trust != Trust::PreviousTool && state.absent().contains(&key)
 }
 
 /// A change in progress.

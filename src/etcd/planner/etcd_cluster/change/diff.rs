@@ -29,7 +29,7 @@ impl Change {
                 && desired.renew_trigger != before.renew_trigger,
             is_restart_requested: desired.restart_trigger.is_some()
                 && desired.restart_trigger != before.restart_trigger,
-            ends_takeover: before.trust == Trust::Kept && desired.trust == Trust::Issuer,
+            ends_takeover: before.trust == Trust::PreviousTool && desired.trust == Trust::Issuer,
             forces_convergence: forces_convergence(before, desired),
             is_cutover: desired.migration.are_clients_moved && !before.migration.are_clients_moved,
             is_restore_applied: before.restore_trigger() == desired.restore_trigger(),
@@ -41,7 +41,7 @@ impl Change {
 /// Whether a change reaches members only by units of this provider, so that adopted ones converge
 /// with it.
 fn forces_convergence(before: &Desired, desired: &Desired) -> bool {
-    desired.trust == Trust::Kept
+    desired.trust == Trust::PreviousTool
         && (before.options != desired.options
             || before.version != desired.version
             || before.metrics_port != desired.metrics_port

@@ -177,7 +177,7 @@ impl Desired {
             (None, Trust::Issuer) => {
                 self.trusted_roots.path(&self.name).unwrap_or_else(|| self.issuer.root_path())
             }
-            (None, Trust::Kept | Trust::Both) => roots_path(&self.name),
+            (None, Trust::PreviousTool | Trust::Both) => roots_path(&self.name),
         }
     }
 

@@ -22,7 +22,7 @@ pub(crate) fn replaces_old_directories(desired: &Desired) -> bool {
     // The block may have stayed in the configuration, while the nodes change.
     let has_same_hosts = desired.change.new_nodes.is_empty() && desired.change.former.is_empty();
     let restore = desired.restore.as_ref();
-    desired.trust != Trust::Kept
+    desired.trust != Trust::PreviousTool
         && restore
             .is_some_and(|restore| has_lost || (has_same_hosts && restore.source_disk().is_some()))
 }

@@ -159,7 +159,7 @@ pub fn are_needed(state: &ClusterState<'_>) -> bool {
     let has_existed = state.is_bootstrapped() || state.hosts().all(|host| host.owner.is_none());
     matches!(unavailable(state), Some(Unavailable::QuorumLost | Unavailable::HostsUnreachable(_)))
         && has_existed
-        && !state.is_adopted()
+        && !state.is_only_adopted()
         && !state.desired.is_migrating()
 }
 

@@ -184,7 +184,7 @@ fn findings(
 ) -> Vec<Finding> {
     let bootstrapped = state.is_bootstrapped();
     let mut found = Vec::new();
-    if !state.desired.converges() && state.is_adopted() {
+    if !state.desired.converges() && state.is_only_adopted() {
         // The previous tool still manages the members.
         return found;
     }

@@ -38,10 +38,10 @@ pub(crate) fn maintain_adopted(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     let is_started = state.is_bootstrapped();
     let is_finished = is_started && state.nodes().all(|key| state.origin(key).is_none());
-    if state.desired.trust != Trust::Kept || is_finished {
+    if state.desired.trust != Trust::PreviousTool || is_finished {
         return Flow::Continue;
     }
-    let only_adopts = !state.desired.converges() && state.is_adopted();
+    let only_adopts = !state.desired.converges() && state.is_only_adopted();
     if (only_adopts && is_started) || plan.stop_if(unobserved_hosts(state)) == Flow::Stop {
         return Flow::Stop;
     }

@@ -218,7 +218,7 @@ fn tls(desired: &Desired, key: &NodeKey) -> Vec<Block> {
     let policy = desired.access();
     let block = |role: Role, allowed: Role| {
         let stem = match desired.trust {
-            Trust::Kept => trust::stem(&desired.name, key, role),
+            Trust::PreviousTool => trust::stem(&desired.name, key, role),
             Trust::Issuer | Trust::Both => desired.certificate_stem(key, role.as_str()),
         };
         let is_anonymous = policy.admission == Admission::Password && role == Role::Server;

@@ -140,7 +140,7 @@ impl Spec {
     /// Whether the provider authenticates as etcd's user root. During a takeover it uses the
     /// previous tool's certificates.
     pub fn is_root(&self) -> bool {
-        self.admin_user.is_some() && self.trust != Trust::Kept
+        self.admin_user.is_some() && self.trust != Trust::PreviousTool
     }
 
     /// The trigger of an in-place restore, if one is configured.

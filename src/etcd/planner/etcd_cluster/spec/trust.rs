@@ -28,7 +28,7 @@ pub enum Trust {
     #[default]
     Issuer,
     /// Members present certificates of the previous tool, and accept both.
-    Kept,
+    PreviousTool,
     /// Members present certificates from their issuer, and accept both. This is the transition to
     /// `Issuer`.
     Both,

@@ -128,7 +128,7 @@ impl Spec {
             archives: archives.clone().of_cluster(config.release_sha256.to_map()),
             restore: Restore::read(config),
             issuer,
-            trust: if config.take_over.is_true() { Trust::Kept } else { Trust::Issuer },
+            trust: if config.take_over.is_true() { Trust::PreviousTool } else { Trust::Issuer },
             adoption,
             migration,
             record: String::new(),

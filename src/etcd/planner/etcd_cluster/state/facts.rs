@@ -176,7 +176,7 @@ impl<'a> ClusterState<'a> {
 
     /// Whether the cluster is only adopted: another tool runs its members, and no apply has started
     /// to stop one.
-    pub(crate) fn is_adopted(&self) -> bool {
+    pub(crate) fn is_only_adopted(&self) -> bool {
         let mut manifests =
             self.observed.hosts.keys().filter_map(|key| self.manifest(key)).peekable();
         manifests.peek().is_some()

@@ -82,7 +82,7 @@ pub fn lineage(desired: &Desired, observed: &Observed) -> Lineage {
     }
     let source = desired.restored_from.as_deref();
     let source = source.and_then(|from| BackupName::parse(RecoveryTarget::split(from).0));
-    let parent = source.as_ref().map(|(name, _)| name.history().id.to_owned());
+    let parent = source.as_ref().map(|(name, _)| name.cluster_identity().id.to_owned());
     let ancestors = parent.into_iter().chain(desired.certificate_scope.clone());
     Lineage {
         id: desired.id.clone(),

@@ -32,7 +32,7 @@ pub(crate) fn denied(state: &ClusterState<'_>) -> Option<[String; 2]> {
     let members = members.filter_map(|host| host.etcd.as_ref());
     let denied = members.filter(|etcd| etcd.permission.has_failed()).collect::<Vec<_>>();
     let own = common_name(&desired.name, Role::Client);
-    let users: BTreeSet<&str> = if desired.trust == Trust::Kept {
+    let users: BTreeSet<&str> = if desired.trust == Trust::PreviousTool {
         // The previous tool's certificates often have another name on each host.
         denied.iter().map(|etcd| etcd.presented_name.as_str()).collect()
     } else {
@@ -83,7 +83,7 @@ pub(crate) fn explain(users: &[&str], denied: &str) -> [String; 2] {
 pub(crate) fn problem(state: &ClusterState<'_>) -> Option<Problem> {
     let desired = state.desired;
     let [why, commands] = denied(state)?;
-    let later = if desired.trust == Trust::Kept {
+    let later = if desired.trust == Trust::PreviousTool {
         let own = common_name(&desired.name, Role::Client);
         format!(
             " After converging, backups and timers authenticate as {own}, which needs the role too."
@@ -150,7 +150,7 @@ mod tests {
         for (node, name) in [("1", "member-1"), ("2", "etcd server"), ("3", "member-1")] {
             name.clone_into(&mut etcd_mut(&mut facts, node).presented_name);
         }
-        let kept = desired(3).with(|next| next.trust = Trust::Kept);
+        let kept = desired(3).with(|next| next.trust = Trust::PreviousTool);
         let detail =
             problem(&ClusterState::new(&kept, &facts)).expect("a problem").advice().concat();
         for part in [

@@ -35,7 +35,7 @@ pub(crate) fn status(state: &ClusterState<'_>) -> String {
         .chain(alarms(state))
         .chain(state.nodes().filter_map(|key| {
             let unit = state.origin(key)?.unit;
-            let is_due = desired.converges() || !state.is_adopted();
+            let is_due = desired.converges() || !state.is_only_adopted();
             is_due.then(|| format!("{unit} still runs {}", desired.label(key)))
         }))
         .chain(

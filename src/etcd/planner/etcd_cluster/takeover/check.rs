@@ -70,7 +70,7 @@ pub(crate) fn announce(desired: &Desired) -> Vec<String> {
 /// Refuses unsupported members and partial clusters, and reports what will change for each member.
 pub(crate) fn check(_: &View<Desired>, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
-    if desired.trust != Trust::Kept {
+    if desired.trust != Trust::PreviousTool {
         return;
     }
     // A host that has a manifest was checked before it was prepared.
@@ -119,7 +119,10 @@ pub(crate) fn check_change(
         (Config::CLIENT_PORT, before.client_port != desired.client_port),
         (Config::PEER_PORT, before.peer_port != desired.peer_port),
         // While the cluster is only adopted, `version` may follow an upgrade by the previous tool.
-        (Config::VERSION, before.version.minor != desired.version.minor && !state.is_adopted()),
+        (
+            Config::VERSION,
+            before.version.minor != desired.version.minor && !state.is_only_adopted(),
+        ),
         (Config::RENEW_TRIGGER, desired.change.is_renewed),
         (Config::RESTART_TRIGGER, desired.change.is_restart_requested),
         (Config::RESTORE, desired.has_new_restore()),
@@ -133,7 +136,7 @@ pub(crate) fn check_change(
             )
             .hint("First apply converge = \"now\" on its own, then make this change.");
     }
-    if diagnostics.has_errors() || !desired.converges() || !state.is_adopted() {
+    if diagnostics.has_errors() || !desired.converges() || !state.is_only_adopted() {
         return;
     }
     // The previous tool may have changed the members since the adoption.
@@ -268,7 +271,7 @@ fn unit_conflict(
 /// reached the member.
 pub(crate) fn why_unsuitable(state: &ClusterState<'_>, key: &NodeKey) -> Option<String> {
     let is_known =
-        state.is_adopted() && state.is_bootstrapped() && stale_copies(state, key).is_empty();
+        state.is_only_adopted() && state.is_bootstrapped() && stale_copies(state, key).is_empty();
     if !is_known {
         return None;
     }
@@ -389,7 +392,7 @@ const EXPIRY_WARNING_DAYS: i64 = 30;
 /// Kept certificates that expire soon. Only the previous tool can renew their originals.
 pub(crate) fn expiring_certificates(state: &ClusterState<'_>) -> Option<Problem> {
     let desired = state.desired;
-    if desired.trust != Trust::Kept {
+    if desired.trust != Trust::PreviousTool {
         return None;
     }
     let of_node = |key| {
@@ -421,8 +424,8 @@ pub(crate) fn expiring_certificates(state: &ClusterState<'_>) -> Option<Problem>
 /// Refuses changes that are impossible while members use the certificates of the previous tool.
 pub(crate) fn refuse(prior: &Desired, desired: &Desired, diagnostics: &mut Diagnostics) {
     let place = Config::TAKE_OVER;
-    if prior.trust != Trust::Kept {
-        if desired.trust == Trust::Kept {
+    if prior.trust != Trust::PreviousTool {
+        if desired.trust == Trust::PreviousTool {
             diagnostics
                 .error(
                     place,
@@ -435,7 +438,7 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, diagnostics: &mut Diagn
         return;
     }
     let name = &prior.name;
-    if desired.trust == Trust::Kept {
+    if desired.trust == Trust::PreviousTool {
         refuse_while_adopted(prior, desired, diagnostics);
         return;
     }

@@ -153,7 +153,7 @@ pub(crate) fn check_new_credentials(
     let Some([certificate, _]) = named else {
         return;
     };
-    if !state.is_adopted() {
+    if !state.is_only_adopted() {
         diagnostics.warning(
             ATTRIBUTE,
             format!("{ATTRIBUTE} has no effect after converging"),

@@ -21,7 +21,7 @@ use crate::{
 
 /// Reports the differences as warnings, so that the plan stays empty.
 pub(crate) fn report(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
-    if state.desired.trust == Trust::Kept {
+    if state.desired.trust == Trust::PreviousTool {
         members(state, diagnostics);
         v2_keys(state, diagnostics);
         jobs(state, diagnostics);
@@ -94,7 +94,7 @@ fn members(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
         desired.user
     ));
     lines.extend(merged);
-    let summary = if desired.converges() || (state.is_bootstrapped() && !state.is_adopted()) {
+    let summary = if desired.converges() || (state.is_bootstrapped() && !state.is_only_adopted()) {
         format!("Cluster {name} takes over members from another tool")
     } else {
         lines.insert(

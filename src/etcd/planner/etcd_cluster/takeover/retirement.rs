@@ -27,7 +27,7 @@ pub(crate) fn warn_of_last_backup(state: &ClusterState<'_>, diagnostics: &mut Di
             list.push(format!("\"{key}: {job}\""));
         }
     }
-    if desired.trust != Trust::Kept || retired.is_empty() {
+    if desired.trust != Trust::PreviousTool || retired.is_empty() {
         return;
     }
     let (which, others) = if remaining.is_empty() {
@@ -57,7 +57,7 @@ fn warn_of_ca_backup(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
         .filter(|(key, job)| desired.adoption.retires(key, job))
         .map(|(key, job)| format!("\"{key}: {job}\""))
         .collect();
-    if desired.trust == Trust::Kept
+    if desired.trust == Trust::PreviousTool
         && !retired.is_empty()
         && !hosts().any(|(_, host)| host.has_ca_schedule)
     {
@@ -92,7 +92,7 @@ mod tests {
             }
             host_mut(&mut facts, "3").has_backup_schedule = has_schedule;
             let desired = desired(3).with(|next| {
-                next.trust = Trust::Kept;
+                next.trust = Trust::PreviousTool;
                 next.adoption.retired = retired
                     .iter()
                     .map(|node| (key(node), "backup.timer".to_owned()))
@@ -113,7 +113,7 @@ mod tests {
 
         let mut facts = observed(&desired(3));
         let adopted = desired(3).with(|next| {
-            next.trust = Trust::Kept;
+            next.trust = Trust::PreviousTool;
             next.adoption.retired = vec![(key("1"), "ca-backup.timer".to_owned())];
         });
         for has_ca_schedule in [false, true] {

@@ -16,7 +16,7 @@ use crate::etcd_cluster::{
 /// Warns in the plan that removes `take_over`.
 pub(super) fn warn(before: &Desired, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
-    if before.trust != Trust::Kept || desired.trust == Trust::Kept {
+    if before.trust != Trust::PreviousTool || desired.trust == Trust::PreviousTool {
         return;
     }
     let of_node = |key| {
@@ -62,7 +62,7 @@ mod tests {
     #[test]
     fn names_what_server_sans_does_not_keep() {
         let after = desired(3).with(|next| next.server_sans = vec!["kept".to_owned()]);
-        let before = after.with(|next| next.trust = Trust::Kept);
+        let before = after.with(|next| next.trust = Trust::PreviousTool);
         let current = CertificateFact {
             dns_names: ["kept", "localhost", "lost"].map(str::to_owned).into(),
             ip_addresses: ["10.0.1.11", "10.9.9.9"].map(str::to_owned).into(),

@@ -52,7 +52,7 @@ impl Origin {
     pub fn of_copies(state: &ClusterState<'_>, key: &NodeKey) -> Option<Self> {
         let running = || Self::find(state.desired, key, state.host(key)?).ok();
         let Some(manifest) = state.manifest(key) else {
-            return state.is_adopted().then(running)?;
+            return state.is_only_adopted().then(running)?;
         };
         match manifest.origin {
             Some(noted) if noted.is_untouched => {
@@ -94,7 +94,7 @@ pub(crate) fn stale_copies(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Strin
 /// of them.
 pub(crate) fn check_originals(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
-    if desired.trust != Trust::Kept {
+    if desired.trust != Trust::PreviousTool {
         return;
     }
     for key in state.nodes() {

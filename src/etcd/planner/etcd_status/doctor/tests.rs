@@ -175,7 +175,7 @@ fn only_what_was_observed_counts_as_checked() {
 
 #[test]
 fn reports_expiring_certificates_of_the_previous_tool() {
-    let desired = desired(3).with(|next| next.trust = Trust::Kept);
+    let desired = desired(3).with(|next| next.trust = Trust::PreviousTool);
     let mut observed = observed(&desired);
     let host = host_mut(&mut observed, "1");
     let kept =

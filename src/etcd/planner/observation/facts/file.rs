@@ -1,6 +1,6 @@
 //! Files and file systems.
 
-use formats::backup::Inventory;
+use formats::backup::SecretInventory;
 use serde::{Deserialize, Serialize};
 
 /// The file system that a path is on, or will be on.
@@ -57,8 +57,8 @@ pub struct FileFact {
     /// Target of a link.
     pub link_target: String,
     /// What the secrets file of a backup schedule holds. Empty in facts from older versions.
-    #[serde(default, skip_serializing_if = "Inventory::is_empty")]
-    pub secrets: Inventory,
+    #[serde(default, skip_serializing_if = "SecretInventory::is_empty")]
+    pub secrets: SecretInventory,
 }
 
 impl FileFact {

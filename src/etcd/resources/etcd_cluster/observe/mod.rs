@@ -255,14 +255,14 @@ pub(super) fn recorded_calls(desired: &Desired, key: &NodeKey) -> RecordedCalls 
 pub(super) fn member(desired: &Desired, key: &NodeKey) -> EtcdQuery {
     if desired.change.ends_takeover {
         let before = desired.with(|next| {
-            next.trust = Trust::Kept;
+            next.trust = Trust::PreviousTool;
             next.change.ends_takeover = false;
         });
         return member(&before, key);
     }
     let stem = match desired.trust {
         // Members that have not converged yet accept no other certificate.
-        Trust::Kept => kept_stem(&desired.name, key, Role::Server),
+        Trust::PreviousTool => kept_stem(&desired.name, key, Role::Server),
         Trust::Issuer | Trust::Both => desired.certificate_stem(key, Role::Client.as_str()),
     };
     if desired.trust != Trust::Issuer {
@@ -275,7 +275,7 @@ pub(super) fn member(desired: &Desired, key: &NodeKey) -> EtcdQuery {
             key_path: format!("{stem}.key"),
             // This copy exists only where the member rejects its server certificate, or another one
             // was named.
-            preferred_stem: if desired.trust == Trust::Kept {
+            preferred_stem: if desired.trust == Trust::PreviousTool {
                 kept_stem(&desired.name, key, Role::Client)
             } else {
                 String::new()
@@ -363,7 +363,7 @@ pub(super) fn diagnose_start(desired: &Desired, key: &NodeKey) -> ObserveRequest
 pub(super) fn peer_port(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     let own = SocketAddr::from((desired.nodes[key].address, desired.peer_port));
     let stem = match desired.trust {
-        Trust::Kept => kept_stem(&desired.name, key, Role::Peer),
+        Trust::PreviousTool => kept_stem(&desired.name, key, Role::Peer),
         Trust::Issuer | Trust::Both => desired.certificate_stem(key, Role::Peer.as_str()),
     };
     ObserveRequest {
@@ -458,7 +458,7 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
         etcd: std::iter::once(member(desired, key))
             .chain(other_member_queries(desired, key))
             .collect(),
-        all_processes: desired.trust == Trust::Kept,
+        all_processes: desired.trust == Trust::PreviousTool,
         ports: desired.ports().into_iter().map(u32::from).collect(),
         users: vec![desired.user.clone()],
         owners: vec![names::owner(&desired.name)],

@@ -35,9 +35,9 @@ impl ClusterWork<'_> {
         member_id: u64,
         plan: impl FnOnce(&Observed) -> Result<Handover, Diagnostic>,
     ) -> Result<Ensure, HostError> {
-        let Handover { leader, successor, route } =
+        let Handover { leader_routes, successor, route } =
             plan(&lock_ignoring_poison(&self.last_observed))?;
-        for leader in leader {
+        for leader in leader_routes {
             if let Err(error) = self.move_leader(leader, successor).await {
                 tracing::warn!(%error, "the departing member did not transfer leadership");
             }

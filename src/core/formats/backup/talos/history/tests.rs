@@ -1,6 +1,6 @@
 use super::*;
 use crate::backup::{
-    Catalogue, Lineage, Owner, Retention, Tiers, delta::RecoveryTarget::Latest, expired,
+    Catalogue, ClusterSchedule, Lineage, Retention, Tiers, delta::RecoveryTarget::Latest, expired,
 };
 
 /// The first member's ID after a bootstrap, and after a recovery.
@@ -36,7 +36,7 @@ impl Folder {
         }
         let rules =
             Retention { days: 1, keep_last: 1, tiers: Tiers::default(), deletes_versions: false };
-        let owner = Owner { cluster_id: &found.history, schedule: "s" };
+        let owner = ClusterSchedule { cluster_id: &found.history, schedule: "s" };
         let expired = expired(&self.files, owner, self.now_s, &rules);
         self.files.retain(|file| !expired.contains(&file.path));
         found

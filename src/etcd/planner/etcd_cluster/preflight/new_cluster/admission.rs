@@ -76,7 +76,7 @@ pub(crate) fn admit(state: &ClusterState<'_>, id: Option<&str>, diagnostics: &mu
         check_address(node, host, key, diagnostics);
         // During a takeover the existing member uses these ports, and its files may have the same
         // paths as ours.
-        if desired.trust != Trust::Kept {
+        if desired.trust != Trust::PreviousTool {
             check_ports(desired, key, node, host, diagnostics);
             check_unmanaged_files(desired, key, node, host, diagnostics);
             port_conflict::refuse_enabled(state, key, None, diagnostics);

@@ -25,8 +25,8 @@ pub(crate) fn check_settings(view: &View, _: &ClusterState<'_>, diagnostics: &mu
     let before = view.before.as_ref();
     let desired = &view.desired;
     let existing = before.map(faults).unwrap_or_default().0;
-    let leaves_takeover =
-        before.is_some_and(|before| before.trust == Trust::Kept) && desired.trust == Trust::Issuer;
+    let leaves_takeover = before.is_some_and(|before| before.trust == Trust::PreviousTool)
+        && desired.trust == Trust::Issuer;
     if leaves_takeover && desired.version < FIRST_WITH_HOSTNAME_LIST {
         diagnostics
             .error(
@@ -44,7 +44,7 @@ pub(crate) fn check_settings(view: &View, _: &ClusterState<'_>, diagnostics: &mu
     for mut fault in faults(desired).0 {
         // A cluster that is being taken over already runs this version.
         let is_adopted_version = before.is_none()
-            && desired.trust == Trust::Kept
+            && desired.trust == Trust::PreviousTool
             && fault.path == Config::VERSION.into();
         fault.severity = if is_adopted_version || existing.contains(&fault) {
             Severity::Warning
@@ -59,7 +59,7 @@ fn faults(desired: &Desired) -> Diagnostics {
     let mut faults = Diagnostics::default();
     desired.options.check_usable_values(&mut faults);
     desired.options.check_patch_release(&desired.version, &mut faults);
-    if desired.trust == Trust::Kept {
+    if desired.trust == Trust::PreviousTool {
         // The gateway fails only the check of names in certificates, which is off during a
         // takeover.
         faults.0.retain(|fault| fault.path != OptionsConfig::EXTRA_OPTIONS.key(GATEWAY));

@@ -33,7 +33,7 @@ use crate::{
 /// The configuration that takes over `k8s`.
 fn requested(members: usize) -> Desired {
     desired(members).with(|next| {
-        next.trust = Trust::Kept;
+        next.trust = Trust::PreviousTool;
         next.adoption = Adoption { converges: true, keeps_gateway: true, ..Adoption::default() };
     })
 }

@@ -146,7 +146,7 @@ fn refuses_a_token_whose_keys_etcd_cannot_read() {
 fn take_over_stays_until_members_can_read_allowed_hostname() {
     let is_refused = |version: &str| {
         let desired = with(version, &[]);
-        let before = desired.with(|next| next.trust = Trust::Kept);
+        let before = desired.with(|next| next.trust = Trust::PreviousTool);
         let mut unchanged = Diagnostics::default();
         run_check(check_settings, Some(&before), &before, &Observed::default(), &mut unchanged);
         assert!(!unchanged.has_errors(), "{unchanged:?}");
