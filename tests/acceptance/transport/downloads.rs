@@ -197,6 +197,12 @@ mod soak {
             apply.expect_output("Hint: ");
             let kept: Vec<PathBuf> = archives_below(&cache);
             assert_eq!(kept, Vec::<PathBuf>::new(), "after {messages}");
+            // The first attempt is abandoned with the printed command, and the others are resumed.
+            if messages.ends_with("503") {
+                let leave = apply.text.lines().find(|line| line.contains("etcd-node leave"));
+                let leave = leave.and_then(|line| line.split_once("sudo ")).ok_or("a command")?.1;
+                first.root_text(&["sh", "-c", leave])?;
+            }
         }
         mirror.fetched();
 

@@ -141,6 +141,10 @@ impl CaWork<'_> {
         claims_ports: bool,
     ) -> Result<Ensure, HostError> {
         let mut request = self.request(Some(self.manifest(step)));
+        if matches!(step, Step::PrepareHost { .. }) {
+            // The command that abandons a failed creation runs it.
+            request.items = requests::items(vec![Item::TimerHelper]);
+        }
         request.claims_ports = claims_ports;
         request.ports = vec![self.desired.port.into()];
         ensure(self.hosts, key, request).await
