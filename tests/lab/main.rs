@@ -154,6 +154,9 @@ fn up(home: &Home, options: &Up) -> Outcome {
         say!("\nLog in:        cargo lab ssh --lab {name} 1");
         say!("SSH settings:  cargo lab status --lab {name} --json");
         say!("Mirror:        {}", home.archives().display());
+        if let Some(path) = archive::sha256sums(home) {
+            say!("sha256sums:    {}", path.display());
+        }
         say!("Remove:        cargo lab down --lab {name}");
     }
     Ok(ExitCode::SUCCESS)
