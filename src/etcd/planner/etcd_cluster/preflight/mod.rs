@@ -110,7 +110,7 @@ const CHECKS: &[Row<Find>] = &[
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_cluster::fixture::{desired, host_mut, lose, observed};
+    use crate::etcd_cluster::fixture::{desired, host_mut, lose, observed, rewrite};
 
     fn diagnostics(stage: Stage, change: impl Fn(&mut View)) -> Vec<String> {
         let configured = desired(3);
@@ -209,5 +209,21 @@ mod tests {
             view.stores_settings_only = true;
         };
         assert_eq!(diagnostics(Stage::PlanChange, forgiving), Vec::<String>::new());
+    }
+
+    #[test]
+    fn unfinished_ca_rotation_fails_an_apply_with_the_previous_ca() {
+        let rotated = |view: &mut View| {
+            for node in ["2", "3"] {
+                let path = format!("/etc/etcd/etcd-k8s-{node}-conf.yaml");
+                rewrite(&mut view.observed, node, &path, |text| {
+                    text.replace("main-root_ca.crt", "next-root_ca.crt")
+                });
+            }
+        };
+        assert_eq!(
+            diagnostics(Stage::Change, rotated),
+            ["The cluster has an unfinished CA rotation"]
+        );
     }
 }

@@ -145,6 +145,24 @@ fn an_existing_ca_keeps_its_key() {
 }
 
 #[test]
+fn files_to_import_need_normalized_absolute_paths() {
+    for path in ["pki/ca", "/etc//ca", "/etc/./ca", "/etc/../ca", "/etc/pki/"] {
+        let (mut config, certificates) = from_files();
+        config.import_certificate_file = path.into();
+        config.import_key_file = path.into();
+        let found = validate_with(&config, &certificates).into_iter();
+        let found: Vec<_> = found
+            .map(|diagnostic| format!("{}: {}", diagnostic.path.dotted(), diagnostic.summary))
+            .collect();
+        assert_eq!(
+            found,
+            ["import_certificate_file: Invalid path", "import_key_file: Invalid path"],
+            "{path}"
+        );
+    }
+}
+
+#[test]
 fn a_creation_checks_the_files_to_import_and_takes_no_chain() {
     let created = |config: &Parsed, host: HostFacts| {
         summaries(Stage::PlanCreation, &View::of(read(config), observation_of(host)))

@@ -201,4 +201,13 @@ mod tests {
         stop(&mut facts, "2");
         assert!(first(&facts).starts_with("start"));
     }
+
+    #[test]
+    fn no_data_moves_in_a_cluster_of_fewer_than_three_members() {
+        for members in [1, 2] {
+            let plan = planned(&moved(members), &observed(&desired(members)));
+            assert!(plan.contains("moving data requires at least 3 members"), "{plan}");
+            assert!(!plan.contains("from the cluster to move"), "{plan}");
+        }
+    }
 }

@@ -151,8 +151,9 @@ pub(crate) fn check(
 mod tests {
     use super::*;
     use crate::etcd_cluster::{
-        fixture::{desired, key, lose, observed},
-        spec::restore::Restore,
+        fixture::{desired, host_mut, key, lose, observed},
+        spec::restore::{Restore, Restored},
+        state::inputs::manifest::NotedFields,
     };
     use crate::observation::facts::Fact;
 
@@ -218,5 +219,31 @@ mod tests {
         assert!(refusal(&cluster, &cluster, &known).ends_with("no longer on any of its hosts"));
         let restored = cluster.with(|next| next.restore = Some(Restore::default()));
         assert_eq!(refusal(&cluster, &restored, &known), "");
+    }
+
+    #[test]
+    fn a_recovery_that_the_state_lacks_is_not_repeated() {
+        let before = desired(3);
+        let after = before.with(|next| {
+            next.nodes.insert(key("3"), desired(4).nodes[&key("4")].clone());
+            let lost_nodes = ["1", "2", "3"].map(str::to_owned).to_vec();
+            next.restore = Some(Restore { lost_nodes, ..Restore::default() });
+        });
+        let mut known = observed(&before);
+        let mut diagnostics = Diagnostics::default();
+        assert!(!refuses_unsaved_recovery(&before, &after, &known, &mut diagnostics));
+
+        let restored = Restored { is_done: true, ..Restored::begin(None, "backup".to_owned(), 0) };
+        let noted =
+            NotedFields { bootstrapped: true, restored: Some(restored), ..NotedFields::default() };
+        let owner = host_mut(&mut known, "1").owner.as_mut().expect("an owner");
+        owner.manifest = Manifest::new(&after, &key("1"), &noted).to_json();
+        assert!(refuses_unsaved_recovery(&before, &after, &known, &mut diagnostics));
+        let [diagnostic] = diagnostics.0.as_slice() else {
+            panic!("{diagnostics:?}");
+        };
+        assert!(diagnostic.is_error());
+        assert!(diagnostic.summary.ends_with("the state lacks that recovery"), "{diagnostic:?}");
+        assert!(diagnostic.hint.contains("k8s@10.0.1.11,10.0.1.12,10.0.1.14"), "{diagnostic:?}");
     }
 }

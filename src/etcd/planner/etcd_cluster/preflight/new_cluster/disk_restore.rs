@@ -100,3 +100,44 @@ pub fn plan_disk_restore(
     }
     view.answers.backup = Some((pinned, None));
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::etcd_cluster::fixture::{bare, desired, key, observed_as};
+
+    /// The only diagnostic for a restore from `node`, while no host has reported its data.
+    fn diagnostic(stage: Stage, node: &str) -> Diagnostic {
+        let mut view = View::of(desired(3), observed_as(&desired(3), bare));
+        let source = DiskSource { key: key(node), revision: None };
+        let mut diagnostics = Diagnostics::default();
+        plan_disk_restore(stage, &source, &mut view, &mut diagnostics);
+        assert_eq!(diagnostics.0.len(), 1, "{diagnostics:?}");
+        diagnostics.0.remove(0)
+    }
+
+    #[test]
+    fn an_existing_cluster_is_not_restored_from_a_disk() {
+        for stage in [Stage::PlanChange, Stage::Change] {
+            let found = diagnostic(stage, "1");
+            assert!(found.is_error(), "{found:?}");
+            assert!(found.cause.contains("only if no host has the cluster"), "{found:?}");
+        }
+    }
+
+    #[test]
+    fn the_disk_must_belong_to_a_configured_node() {
+        let found = diagnostic(Stage::PlanCreation, "4");
+        assert!(found.is_error(), "{found:?}");
+        assert!(found.cause.starts_with("\"4\" is not a key of nodes"), "{found:?}");
+    }
+
+    #[test]
+    fn an_unreadable_disk_is_a_warning_in_the_plan_and_fails_the_apply() {
+        for (stage, is_error) in [(Stage::PlanCreation, false), (Stage::Creation, true)] {
+            let found = diagnostic(stage, "1");
+            assert_eq!(found.is_error(), is_error, "{found:?}");
+            assert!(found.cause.contains("node 1 (10.0.1.11) could not be read"), "{found:?}");
+        }
+    }
+}

@@ -4,6 +4,10 @@ use super::*;
 use crate::etcd_cluster::{
     fixture::{lose_data, unlist},
     needs_copies, original_certificates,
+    phases::transitions::{
+        migrate_certificates::TRANSITION,
+        stage::{Halt, Progress, Stage},
+    },
     spec::trust::roots_path,
     state::cluster::ClusterState,
     takeover::stale_copies,
@@ -24,6 +28,28 @@ fn first_stage_is_resumed_while_a_member_owes_its_restart() {
         record_manifest(&stage, &mut facts, "1", Note::NeedsRestart);
         assert_eq!(stages_to_issuer(&ClusterState::new(&configured, &facts)).len(), remaining);
     }
+}
+
+#[test]
+fn last_stage_is_blocked_until_every_member_presents_its_new_certificate() {
+    let configured = desired(3).with(|next| next.change.ends_takeover = true);
+    let both = at_stage(Trust::Both);
+    let view = View::of(configured.clone(), observed(&both));
+    // The decision that follows the first stage, given the facts that this stage has left.
+    let halt = |facts: &Observed| {
+        let progress = Progress { view: &view, observed: facts, is_creation: false, consent: None };
+        let state = ClusterState::new(&configured, facts);
+        let stages = (TRANSITION.stages)(&progress, &state).expect("stages");
+        let decision = stages.into_iter().find_map(|stage| match stage {
+            Stage::Decide(decision, next) if next.trust == Trust::Issuer => Some(decision),
+            _ => None,
+        });
+        decision.expect("a decision")(&progress, &state).err()
+    };
+    let mut facts = observed(&both);
+    assert_eq!(halt(&facts), None);
+    record_manifest(&both, &mut facts, "1", Note::NeedsRestart);
+    assert_eq!(halt(&facts), Some(Halt::Blocked(Box::new(Blocker::CertificatesNotMigrated))));
 }
 
 /// The facts of a cluster whose members have all converged.

@@ -23,7 +23,7 @@ use crate::{
         takeover::{check::check, check_change, expiring_certificates, options_of, refuse},
     },
     lifecycle::on_hosts::OnHosts as _,
-    name::NodeKey,
+    name::{Name, NodeKey},
     observation::{
         facts::{CertificateFact, HostFacts, OwnerFact, Process, UnitFact},
         observed::Observed,
@@ -345,6 +345,19 @@ fn reads_kubespray_environment_variables() {
         /etc/ssl/etcd/ssl/member-node1.pem /etc/etcd/ssl/etcd-k8s-1-client.crt 644
         /etc/ssl/etcd/ssl/member-node1-key.pem /etc/etcd/ssl/etcd-k8s-1-client.key 400"#]]
     .assert_eq(&copies.join("\n"));
+}
+
+#[test]
+fn the_ca_cannot_change_while_take_over_is_set() {
+    let prior = requested(3);
+    let configured = prior.with(|next| next.issuer.name = Name::parse("next").expect("a name"));
+    let mut diagnostics = Diagnostics::default();
+    refuse(&prior, &configured, &mut diagnostics);
+    let [diagnostic] = diagnostics.0.as_slice() else {
+        panic!("{diagnostics:?}");
+    };
+    assert!(diagnostic.is_error());
+    assert_eq!(diagnostic.summary, "The CA cannot change while take_over is set");
 }
 
 #[test]

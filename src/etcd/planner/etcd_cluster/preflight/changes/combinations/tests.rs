@@ -54,6 +54,12 @@ fn refuses_another_name() {
 }
 
 #[test]
+fn refuses_another_certificate_domain() {
+    let changed = check(|desired| desired.certificate_domain = Some("example.com".to_owned()));
+    assert_eq!(changed, ["certificate_domain: certificate_domain cannot change"]);
+}
+
+#[test]
 fn port_and_name_changes_require_a_separate_apply() {
     const CLIENTS: &str = "warning client_port: The client endpoints of cluster k8s will change";
     assert_eq!(check(|desired| desired.client_port = 1), [CLIENTS]);

@@ -4,10 +4,12 @@ use super::*;
 use crate::lifecycle::on_hosts::OnHosts as _;
 use crate::{
     etcd_cluster::{
+        blocker::{Blocker, Location, Obstacle},
         fixture::{
             bare, desired, etcd_mut, file_mut, host, host_mut, id, key, lose_data, observed,
             planned, relist, role_of, silence, stop, without_quorum,
         },
+        phases::members::update_peer_urls::peer_url_update,
         preflight,
         state::{
             cluster::ClusterState,
@@ -353,4 +355,16 @@ fn a_member_does_not_start_on_a_clone_while_the_original_listens() {
     assert!(is_refused(&observed));
     host_mut(&mut observed, "1").dials.clear();
     assert!(!is_refused(&observed));
+}
+
+#[test]
+fn no_peer_url_changes_without_the_member_list() {
+    let (desired, mut observed) = changed(other_ports);
+    relist(&mut observed, Vec::clear);
+    let state = ClusterState::new(&desired, &observed);
+    let node = Location::of(&desired, &key("2"));
+    assert_eq!(
+        peer_url_update(&state, &key("2")).err(),
+        Some(Blocker::CannotUpdatePeerUrl { node, why: Obstacle::NoMemberList })
+    );
 }

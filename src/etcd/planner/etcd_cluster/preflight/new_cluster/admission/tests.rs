@@ -4,6 +4,7 @@ use super::*;
 use crate::{
     etcd_cluster::{
         fixture::{bare, desired, host_mut, key, lose, observed},
+        spec::restore::Restore,
         state::cluster::ClusterState,
     },
     host::rendered_file::sha256,
@@ -150,6 +151,31 @@ fn refuses_a_name_registered_to_another_cluster() {
 }
 
 #[test]
+fn refuses_to_restore_a_cluster_that_is_declared_lost_but_may_still_run() {
+    let restore = Restore { lost_nodes: vec!["1".to_owned()], ..Restore::default() };
+    let desired = desired(3).with(|next| next.restore = Some(restore));
+    let errors = |survivors: Vec<String>| -> Vec<String> {
+        let registered = Registered {
+            id: "another".to_owned(),
+            nodes: vec!["1".to_owned()],
+            survivors,
+            ..Registered::default()
+        };
+        let mut diagnostics = Diagnostics::default();
+        check_name(
+            &ClusterState::new(&desired, &bare_hosts()),
+            None,
+            &registered,
+            &mut diagnostics,
+        );
+        let errors = diagnostics.0.into_iter().filter(Diagnostic::is_error);
+        errors.map(|diagnostic| diagnostic.summary).collect()
+    };
+    assert_eq!(errors(Vec::new()), [""; 0]);
+    assert_eq!(errors(vec!["10.0.2.11".to_owned()]), ["Cluster k8s is not lost"]);
+}
+
+#[test]
 fn member_without_a_ledger_is_not_reported_as_a_leftover() {
     let mut observed = bare_hosts();
     let host = host_mut(&mut observed, "2");
@@ -171,6 +197,21 @@ fn member_without_a_ledger_is_not_reported_as_a_leftover() {
     };
     assert!(diagnostic.detail().contains("ledger.json"), "{diagnostic:?}");
     assert!(!diagnostic.detail().contains("move it aside"), "{diagnostic:?}");
+}
+
+#[test]
+fn refuses_a_symbolic_link_in_place_of_a_shared_directory() {
+    let with_kind = |kind| {
+        let fact = FileFact { kind, ..FileFact::default() };
+        check(|host| {
+            host.files.insert("/var/lib/etcd".to_owned(), fact.clone());
+        })
+    };
+    assert_eq!(with_kind(FileKind::Directory), [""; 0]);
+    assert_eq!(
+        with_kind(FileKind::Link),
+        ["error nodes.2.host: /var/lib/etcd on 10.0.1.12 is not a directory"]
+    );
 }
 
 #[test]

@@ -2,7 +2,7 @@ mod damaged_members;
 
 use expect_test::expect;
 use formats::pki::role::Role;
-use model::Diagnostics;
+use model::{Diagnostic, Diagnostics};
 
 use super::*;
 use crate::{
@@ -19,6 +19,7 @@ use crate::{
         lint::lint,
         phases::plan::{plan, plan_without_ca},
         preflight::changes::ca_rotation::{check_roots, has_unfinished_rotation, warn},
+        spec::trust::Trust,
         state::cluster::ClusterState,
         step::Step,
     },
@@ -324,6 +325,24 @@ fn members_that_trust_both_roots_rotate_without_a_restart() {
     let mut diagnostics = Diagnostics::default();
     before.trusted_roots.check(&before.issuer, &mut diagnostics);
     assert!(diagnostics.has_errors(), "the root of main is not among them");
+}
+
+#[test]
+fn trusted_roots_are_refused_until_a_takeover_has_ended() {
+    let errors = |trust: Trust, ends_takeover: bool| -> Vec<String> {
+        let mut configured = desired(3);
+        configured.trusted_roots.0.insert("f00d".to_owned(), "root".to_owned());
+        configured.trust = trust;
+        configured.change.ends_takeover = ends_takeover;
+        let mut diagnostics = Diagnostics::default();
+        run_check(check_roots, None, &configured, &observed(&desired(3)), &mut diagnostics);
+        let errors = diagnostics.0.into_iter().filter(Diagnostic::is_error);
+        errors.map(|diagnostic| diagnostic.summary).collect()
+    };
+    let refused = ["trusted_roots cannot be set during a takeover"];
+    assert_eq!(errors(Trust::PreviousTool, false), refused);
+    assert_eq!(errors(Trust::Issuer, true), refused);
+    assert_eq!(errors(Trust::Issuer, false), [""; 0]);
 }
 
 #[test]
