@@ -7,6 +7,7 @@ pub mod check;
 pub mod clock;
 pub mod creation;
 pub mod dead_host;
+pub mod departure;
 pub mod diagnosis;
 pub(crate) mod finding;
 pub mod identity;

@@ -8,7 +8,8 @@ use model::Diagnostics;
 use planner::{
     lifecycle::{
         check::Stage,
-        leave::{self, AsOf},
+        departure::explain_failure,
+        leave::AsOf,
         on_hosts::{OnHosts, OnHostsExt as _, View},
     },
     observation::{facts::Fact, observed::Observed},
@@ -53,7 +54,7 @@ pub(super) async fn leave<K: ResourceType>(
         .await
         .unwrap_or_else(|found| found);
     for diagnostic in diagnostics.0.iter_mut().filter(|diagnostic| diagnostic.is_error()) {
-        leave::explain_failure(diagnostic, desired, AsOf(now_ms()));
+        explain_failure(diagnostic, desired, AsOf(now_ms()));
     }
     diagnostics
 }
