@@ -9,7 +9,7 @@ pub fn sha256(bytes: &[u8]) -> String {
 
 /// A SHA-256 fingerprint in lower-case hex, from any form that step, OpenSSL or a browser prints.
 pub fn fingerprint(text: &str) -> Option<String> {
-    let digits = crate::text::word(text).rsplit('=').next()?.replace([':', ' '], "");
+    let digits = crate::text::trim_value(text).rsplit('=').next()?.replace([':', ' '], "");
     let is_valid = digits.len() == 64 && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
     is_valid.then(|| digits.to_ascii_lowercase())
 }

@@ -47,7 +47,7 @@ pub fn spelling(text: &str) -> String {
 }
 
 fn parse_lenient(text: &str) -> Option<u64> {
-    let text: String = crate::text::word(text).split_whitespace().collect();
+    let text: String = crate::text::trim_value(text).split_whitespace().collect();
     let mut rest = text.as_str();
     let mut total = 0_u64;
     while !rest.is_empty() {

@@ -39,11 +39,11 @@ pub fn normalize(text: &str) -> String {
 
 /// A value of one line, such as a host, a token or an access key, without the whitespace and the
 /// byte order mark that `file()`, `echo` and pasting leave around it.
-pub fn word(text: &str) -> &str {
+pub fn trim_value(text: &str) -> &str {
     text.trim_matches(|letter: char| letter.is_whitespace() || letter == BYTE_ORDER_MARK)
 }
 
-/// Like [`word`], for a password, in which spaces count.
+/// Like [`trim_value`], for a password, in which spaces count.
 pub fn line(text: &str) -> &str {
     text.trim_start_matches(BYTE_ORDER_MARK).trim_end_matches(['\r', '\n'])
 }

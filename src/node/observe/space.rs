@@ -5,7 +5,7 @@ use std::os::unix::fs::MetadataExt;
 use rustix::fs::StatVfsMountFlags;
 
 use crate::{
-    disk_space::{free_bytes, nearest, total_bytes},
+    disk_space::{free_bytes, nearest_statvfs, total_bytes},
     ensure::mount_point,
     files::flags::NOEXEC,
     files::root::Root,
@@ -14,7 +14,7 @@ use crate::{
 
 pub(super) fn fact(root: &Root, path: &str) -> SpaceFact {
     let place = root.at(path);
-    let flags = nearest(&place).map_or(StatVfsMountFlags::empty(), |space| space.f_flag);
+    let flags = nearest_statvfs(&place).map_or(StatVfsMountFlags::empty(), |space| space.f_flag);
     let existing = place.ancestors().find_map(|path| path.metadata().ok());
     SpaceFact {
         device: existing.map_or(0, |found| found.dev()),

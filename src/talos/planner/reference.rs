@@ -17,7 +17,7 @@ pub struct FactoryUrl(String);
 impl FactoryUrl {
     /// Parses `https://HOST[:PORT]`, ignoring a trailing slash.
     pub fn parse(text: &str) -> Option<Self> {
-        let text = formats::text::word(text).trim_end_matches('/');
+        let text = formats::text::trim_value(text).trim_end_matches('/');
         Endpoint::split(text)?.is_origin().then(|| Self(text.to_owned()))
     }
 

@@ -21,7 +21,7 @@ pub struct KubernetesVersion(Version);
 pub struct InvalidVersion(pub String, pub &'static str);
 
 fn read(text: &str, example: &'static str) -> Result<Version, InvalidVersion> {
-    let plain = formats::text::word(text);
+    let plain = formats::text::trim_value(text);
     let plain = plain.strip_prefix('v').unwrap_or(plain);
     Version::parse(plain)
         .ok()

@@ -8,7 +8,7 @@ use std::{
 
 use formats::{
     endpoint::{Endpoint, has_scheme},
-    text::{decode, word},
+    text::{decode, trim_value},
 };
 use model::{Attr, AttributeName, Diagnostics};
 use planning::config::{endpoint::check_base, secret::check_password};
@@ -106,7 +106,7 @@ fn read_proxmox(
 ) -> Option<proxmox::Settings> {
     let place = TalosConfig::PROXMOX;
     let block = configured.or_default();
-    let trimmed = |text: String| word(&text).to_owned();
+    let trimmed = |text: String| trim_value(&text).to_owned();
     let endpoint = attribute_or_env(&block.endpoint, "PROXMOX_VE_ENDPOINT").map(trimmed);
     if configured.is_null() && endpoint.is_none() {
         return None;
@@ -195,7 +195,7 @@ fn read_factory(block: &FactoryBlock, diagnostics: &mut Diagnostics) -> Settings
     let secret = |text: &Attr<String>| text.cloned().map(host::Secret::new);
     let password = block.password.as_deref().unwrap_or_default();
     check_password(place.member(FactoryBlock::PASSWORD), password, diagnostics);
-    let token = block.token.as_deref().map(|token| host::Secret::new(word(token)));
+    let token = block.token.as_deref().map(|token| host::Secret::new(trim_value(token)));
     let credentials = match (token, block.username.cloned(), secret(&block.password)) {
         (Some(token), _, _) => Some(Credentials::Token(token)),
         (None, Some(user), Some(password)) => Some(Credentials::Basic { user, password }),

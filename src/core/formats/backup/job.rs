@@ -301,7 +301,7 @@ impl Kms {
         Self {
             key_id: key_id.to_owned(),
             region: region.to_owned(),
-            endpoint: endpoint.map(|url| crate::text::word(&url).to_owned()),
+            endpoint: endpoint.map(|url| crate::text::trim_value(&url).to_owned()),
             ca_pem: s3.and_then(|s3| s3.ca_pem.clone()),
             has_own_credentials: false,
             proxy: None,

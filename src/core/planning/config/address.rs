@@ -44,7 +44,7 @@ pub fn is_name(text: &str) -> bool {
 /// A host without the whitespace around it, and without the brackets that an IPv6 address has in a
 /// URL.
 pub fn plain(text: &str) -> &str {
-    let text = formats::text::word(text);
+    let text = formats::text::trim_value(text);
     let inner = text.strip_prefix('[').and_then(|text| text.strip_suffix(']'));
     inner.filter(|inner| inner.parse::<IpAddr>().is_ok()).unwrap_or(text)
 }

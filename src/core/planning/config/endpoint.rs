@@ -3,7 +3,7 @@
 
 use formats::{
     endpoint::{Endpoint, InvalidUrl},
-    text::word,
+    text::trim_value,
 };
 use model::{Diagnostics, Path};
 
@@ -11,7 +11,9 @@ const SUMMARY: &str = "Invalid URL";
 
 /// Reports an error for a URL that no release has accepted as the endpoint of a service.
 pub fn check_form(place: impl Into<Path>, url: &str, diagnostics: &mut Diagnostics) {
-    if let Err(why @ (InvalidUrl::Start | InvalidUrl::Whitespace)) = Endpoint::parse(word(url)) {
+    if let Err(why @ (InvalidUrl::Start | InvalidUrl::Whitespace)) =
+        Endpoint::parse(trim_value(url))
+    {
         let detail = format!("{url:?} is not a valid URL: {why}.");
         diagnostics.error(place, SUMMARY, detail).hint("Use the form https://minio.example:9000.");
     }

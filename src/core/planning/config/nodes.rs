@@ -337,7 +337,7 @@ fn set(config: &mut NodeConfig, name: &str, value: &Value) -> bool {
     };
     *place = match name {
         "address" | "advertise" => host(),
-        "user" => text().map(|user| formats::text::word(&user).to_owned()),
+        "user" => text().map(|user| formats::text::trim_value(&user).to_owned()),
         _ => text(),
     };
     place.is_some()

@@ -7,7 +7,7 @@ mod export;
 
 use std::{env, path::PathBuf, sync::Arc, time::Duration};
 
-use formats::text::{line, word};
+use formats::text::{line, trim_value};
 use host::{Bastion, HostKey, Identity, KnownHosts, Profile, Secret, SshTarget};
 use model::{Attr, AttributeName, Diagnostic, Diagnostics, Path};
 use planning::config::{
@@ -306,7 +306,7 @@ impl Login {
             .cloned()
             .map(|text| KnownHosts::Text { name: "known_hosts".to_owned(), text });
         Self {
-            user: block.user.as_deref().map(|user| word(user).to_owned()),
+            user: block.user.as_deref().map(|user| trim_value(user).to_owned()),
             port,
             keys: file.into_iter().chain(inline).collect(),
             passphrase,

@@ -1,6 +1,6 @@
 //! The AWS access key of a block, and the `kms_credentials` blocks.
 
-use formats::{backup::Credentials, text::word};
+use formats::{backup::Credentials, text::trim_value};
 use model::{Attr, Block, Diagnostics, Model};
 
 use crate::config::secrets::is_unset;
@@ -47,8 +47,8 @@ impl AccessKey {
     /// The key, if both of its parts are known.
     pub fn credentials(&self) -> Option<Credentials> {
         Some(Credentials {
-            access_key_id: word(self.access_key_id.known()?).to_owned(),
-            secret_access_key: word(self.secret_access_key.known()?).to_owned(),
+            access_key_id: trim_value(self.access_key_id.known()?).to_owned(),
+            secret_access_key: trim_value(self.secret_access_key.known()?).to_owned(),
         })
     }
 

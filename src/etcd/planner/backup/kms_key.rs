@@ -1,6 +1,6 @@
 //! The attributes of `etcd_backup_key`.
 
-use formats::{backup::BackupKey, text::word};
+use formats::{backup::BackupKey, text::trim_value};
 use model::{Attr, Diagnostics, List, Map, Model, Number};
 use planning::config::{descriptions::AWS_CREDENTIALS, endpoint::check_base};
 
@@ -120,7 +120,7 @@ impl BackupKeyConfig {
         }
         check_tags(&key, &mut diagnostics);
         if let Some(url) = self.endpoint.as_deref() {
-            check_base(Self::ENDPOINT, word(url), &mut diagnostics);
+            check_base(Self::ENDPOINT, trim_value(url), &mut diagnostics);
         }
         diagnostics.remove_at_attributes(&self.unknown_inputs());
         diagnostics

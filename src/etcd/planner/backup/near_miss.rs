@@ -4,7 +4,7 @@
 //! They are never corrected, because backups may exist under that spelling. For the same reason,
 //! whatever only reads backups warns about them, and refuses none.
 
-use formats::{endpoint::Endpoint, text::word};
+use formats::{endpoint::Endpoint, text::trim_value};
 use model::{Attr, Diagnostics, Model as _};
 use planning::config::endpoint::check_base;
 
@@ -15,11 +15,13 @@ pub fn near_misses(s3: &S3Place, kms_endpoint: &Attr<String>) -> Diagnostics {
     let mut diagnostics = Diagnostics::new();
     let place = Storage::S3.member(S3Place::ENDPOINT);
     if let Some(url) = kms_endpoint.as_deref() {
-        check_base(Keys::KMS_ENDPOINT, word(url), &mut diagnostics);
+        check_base(Keys::KMS_ENDPOINT, trim_value(url), &mut diagnostics);
     }
-    if let Some(url) = s3.endpoint.as_deref().map(word) {
+    if let Some(url) = s3.endpoint.as_deref().map(trim_value) {
         check_base(place.clone(), url, &mut diagnostics);
-        if let Some(right) = s3.bucket.as_deref().and_then(|name| without_bucket(url, word(name))) {
+        if let Some(right) =
+            s3.bucket.as_deref().and_then(|name| without_bucket(url, trim_value(name)))
+        {
             let detail = format!(
                 "Each request adds the name of the bucket again, so backups cannot be listed. \
                  Write \"{right}\". {EXISTING_BACKUPS_NOTE}"
@@ -27,7 +29,7 @@ pub fn near_misses(s3: &S3Place, kms_endpoint: &Attr<String>) -> Diagnostics {
             diagnostics.error_if_new(place, "The endpoint includes the bucket", detail);
         }
     }
-    let prefix = word(s3.prefix.as_deref().unwrap_or_default());
+    let prefix = trim_value(s3.prefix.as_deref().unwrap_or_default());
     let (dots, names): (Vec<_>, Vec<_>) =
         prefix.split('/').partition(|part| matches!(*part, "." | ".."));
     if let Some(dots) = dots.first() {

@@ -1,6 +1,6 @@
 //! The variants of the `s3` block. The paths of their diagnostics are relative to the block.
 
-use formats::{backup::S3, text::word};
+use formats::{backup::S3, text::trim_value};
 use model::{Attr, Diagnostics, Model};
 use planning::config::{descriptions::AWS_CREDENTIALS, endpoint::check_form};
 
@@ -99,7 +99,8 @@ impl S3Upload {
 impl S3Place {
     /// Applies the defaults and adds any errors to `diagnostics`.
     pub fn checked(&self, diagnostics: &mut Diagnostics) -> S3 {
-        let trimmed = |value: &Attr<String>| value.as_deref().map(|text| word(text).to_owned());
+        let trimmed =
+            |value: &Attr<String>| value.as_deref().map(|text| trim_value(text).to_owned());
         let bucket = trimmed(&self.bucket).unwrap_or_default();
         let endpoint = trimmed(&self.endpoint);
         let plain =
@@ -113,7 +114,7 @@ impl S3Place {
                 .error(Self::BUCKET, "Invalid bucket", detail)
                 .hint(bucket_spelling_hint(&bucket).unwrap_or_default());
         }
-        let prefix = word(self.prefix.as_deref().unwrap_or_default()).trim_matches('/');
+        let prefix = trim_value(self.prefix.as_deref().unwrap_or_default()).trim_matches('/');
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/._-".contains(&byte);
         if !prefix.bytes().all(plain) || prefix.contains("//") {
             let detail = format!(

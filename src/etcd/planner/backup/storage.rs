@@ -2,7 +2,7 @@
 
 use formats::{
     backup::{Compression, Credentials, Encryption, Kms, S3},
-    text::word,
+    text::trim_value,
 };
 use model::{Attr, Block, Diagnostics, Model, Path};
 use planning::config::{descriptions::AWS_CREDENTIALS, endpoint::check_form};
@@ -170,7 +170,7 @@ impl Storage {
                 if let Some(url) = keys.kms_endpoint.known() {
                     check_form(Keys::KMS_ENDPOINT, url, diagnostics);
                 }
-                let mut kms = Kms::of(word(key_id), keys.kms_endpoint.cloned(), s3);
+                let mut kms = Kms::of(trim_value(key_id), keys.kms_endpoint.cloned(), s3);
                 kms.has_own_credentials = !self.kms_credentials.is_null();
                 match keys.kms_region.known() {
                     Some(region) if key_id.starts_with("arn:") && *region != kms.region => {

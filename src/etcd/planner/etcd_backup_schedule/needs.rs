@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use formats::{
     backup::{SecretInventory, SecretName},
-    text::word,
+    text::trim_value,
 };
 
 use super::config::Config;
@@ -26,7 +26,7 @@ pub struct Needs {
 
 impl Needs {
     pub(super) fn of(config: &Config) -> Self {
-        let id = |key: AccessKey| key.access_key_id.as_deref().map(|id| word(id).to_owned());
+        let id = |key: AccessKey| key.access_key_id.as_deref().map(|id| trim_value(id).to_owned());
         let storage = &config.storage;
         let rehearsal = config.rehearsal.or_default();
         let rehearses = config.rehearsal.known().is_some();

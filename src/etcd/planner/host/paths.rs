@@ -18,8 +18,10 @@ pub(crate) fn is_plain(path: &str) -> bool {
 /// A sentence, after a space, with the plain form of a path that has stray slashes or whitespace.
 /// Empty for any other text.
 pub(crate) fn spelling(path: &str) -> String {
-    let parts =
-        formats::text::word(path).strip_prefix('/').into_iter().flat_map(|rest| rest.split('/'));
+    let parts = formats::text::trim_value(path)
+        .strip_prefix('/')
+        .into_iter()
+        .flat_map(|rest| rest.split('/'));
     let plain: String =
         parts.filter(|part| !matches!(*part, "" | ".")).flat_map(|part| ["/", part]).collect();
     if is_plain(&plain) && plain != path { format!(" Write {plain:?}.") } else { String::new() }

@@ -7,7 +7,7 @@ use reqwest::{Method, StatusCode};
 use super::{Error, Release, retries::Retries};
 use formats::{
     endpoint::{Endpoint, has_scheme},
-    text::word,
+    text::trim_value,
 };
 use store::web::{self as http, End};
 
@@ -25,8 +25,8 @@ pub(crate) enum Source {
 impl Source {
     /// Reads the `mirror` attribute: a URL, or else a directory.
     pub(crate) fn parse(mirror: &str) -> Self {
-        if Endpoint::split(word(mirror)).is_some() {
-            Self::Mirror(word(mirror).trim_end_matches('/').to_owned())
+        if Endpoint::split(trim_value(mirror)).is_some() {
+            Self::Mirror(trim_value(mirror).trim_end_matches('/').to_owned())
         } else {
             Self::Directory(PathBuf::from(mirror.strip_prefix("file://").unwrap_or(mirror)))
         }

@@ -14,7 +14,7 @@ use planner::{
         secrets::{self, SecretsUpdate},
     },
     name::NodeKey,
-    text::word,
+    text::trim_value,
 };
 use runtime::diagnostics;
 
@@ -90,7 +90,7 @@ pub(super) fn check(config: &Config) -> Diagnostics {
         (PingConfig::REHEARSAL_URL, ping.rehearsal_url),
     ];
     for (name, url) in urls {
-        if let Some(Err(why)) = url.as_deref().map(word).map(Endpoint::parse) {
+        if let Some(Err(why)) = url.as_deref().map(trim_value).map(Endpoint::parse) {
             let detail = format!("{name} is not a valid URL: {why}. Its pings will fail.");
             diagnostics.warning(Config::PING.member(name), "Invalid URL", detail);
         }
@@ -211,7 +211,7 @@ fn has_any(secrets: &Secrets) -> bool {
 pub(super) fn secrets(config: &Config) -> Secrets {
     let ping = config.ping.or_default();
     let rehearsal = config.rehearsal.or_default();
-    let url = |url: &Attr<String>| url.as_deref().map(|url| word(url).to_owned());
+    let url = |url: &Attr<String>| url.as_deref().map(|url| trim_value(url).to_owned());
     Secrets {
         proxy: config.proxy.known().map(|proxy| Proxy {
             url: url(&proxy.url).unwrap_or_default(),

@@ -107,7 +107,7 @@ fn consumer(desired: &Desired) -> Consumer {
 }
 
 /// Registers the cluster on all reachable CA nodes, and warns if none accepted it.
-pub(super) async fn enter(ca: &Hosts, desired: &Desired) -> Diagnostics {
+pub(super) async fn register_again(ca: &Hosts, desired: &Desired) -> Diagnostics {
     let answers = ca.call_all(STANDBY_GRACE, |key| {
         let request = EnterConsumerRequest {
             ca_directory: desired.issuer.directory.clone(),

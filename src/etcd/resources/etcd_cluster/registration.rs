@@ -30,7 +30,7 @@ async fn update(ca: &Hosts, desired: &Desired, prior: &Read<Desired>) -> Diagnos
     let Some(former) = &prior.issuer else { return Diagnostics::new() };
     match Registration::after_change(desired, &former.issuer, prior.desired.as_ref()) {
         Registration::Current => Diagnostics::new(),
-        Registration::Enter => certify::enter(ca, desired).await,
+        Registration::Reregister => certify::register_again(ca, desired).await,
         Registration::LeaveFormerCa => {
             let registered = desired.with(|next| next.issuer = former.issuer.clone());
             match Hosts::known(ca.context(), &former.nodes) {

@@ -15,9 +15,9 @@ use planner::{
 use super::authorities::Adoption;
 use crate::recorded::Recorded;
 
-/// Adds the cluster and its CA: the one that it has, or else a new one. A new CA is not shared
-/// because, while the members still use the certificates of the previous tool, they accept every
-/// certificate that it issues.
+/// Adds the cluster, and its existing CA or else a new one. Each cluster gets its own new CA,
+/// because members that still use the previous tool's certificates accept every certificate of the
+/// new CA.
 pub(super) fn add_resources(
     config: &Config,
     adoption: Option<&Adoption<'_>>,

@@ -1,5 +1,4 @@
-//! Routes of an archive other than a plain upload: from a URL, from another host, and on to other
-//! hosts.
+//! Receives an archive by upload, from a URL or from another host, and can serve it to other hosts.
 //!
 //! The controller always supplies the SHA-256, so neither a mirror nor a peer is trusted. What they
 //! send is verified before it is unpacked.
@@ -27,7 +26,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a whole transfer may take.
 const TRANSFER_TIMEOUT: Duration = Duration::from_mins(5);
 
-/// Installs an archive by the route that the header names. `uploaded` is what follows the header.
+/// Installs an archive from the source that the header names. `uploaded` follows the header.
 pub(crate) async fn install(
     root: Root,
     header: InstallHeader,

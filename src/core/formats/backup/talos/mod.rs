@@ -34,7 +34,7 @@ pub struct Address {
 impl Address {
     /// Accepts what a talosconfig does: a host, with an optional port and `https://`.
     pub fn parse(text: &str) -> Option<Self> {
-        let text = text::word(text);
+        let text = text::trim_value(text);
         if text.parse::<Ipv6Addr>().is_ok() {
             return Some(Self { host: text.to_owned(), port: DEFAULT_PORT });
         }
@@ -59,7 +59,8 @@ pub fn id(cluster: &Name) -> String {
 
 /// The first PEM block whose label ends with `label`. Talos also encodes PEM in base64.
 pub fn der(given: &str, label: &str) -> Option<Vec<u8>> {
-    let decoded = BASE64_STANDARD.decode(text::word(given).split_whitespace().collect::<String>());
+    let decoded =
+        BASE64_STANDARD.decode(text::trim_value(given).split_whitespace().collect::<String>());
     let text = text::normalize_pem(&decoded.map_or_else(|_| given.to_owned(), text::decode));
     let block = pem::blocks(text).flatten().find(|block| block.tag().ends_with(label))?;
     Some(block.into_contents())

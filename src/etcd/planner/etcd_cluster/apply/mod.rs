@@ -1,4 +1,5 @@
-//! What an apply needs besides the plan: guards for each wave, and the records on hosts.
+//! Decisions during an apply: whether the next steps may run, how to handle a failure, and what to
+//! record on the hosts.
 
 pub(crate) mod creation;
 pub(crate) mod failed_start;

@@ -15,7 +15,8 @@ pub(crate) fn check_machines(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> 
     plan.stop_if(wrong_machine(state, &Observed::default()))
 }
 
-/// A new cluster waits for all its hosts. An existing one skips those that were not observed.
+/// Stops the plan if a host was not observed. This phase runs only for a new cluster, because an
+/// existing one skips such hosts.
 pub(crate) fn require_all(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     plan.stop_if(unobserved_hosts(state))
 }

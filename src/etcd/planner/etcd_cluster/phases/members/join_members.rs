@@ -107,7 +107,7 @@ pub(crate) fn can_run(state: &ClusterState<'_>, key: &NodeKey) -> bool {
 }
 
 /// Whether the join of a node is completed by a promotion, without starting its member.
-pub(crate) fn is_only_promoted(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+pub(crate) fn needs_only_promotion(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     let host = state.host(key);
     matches!(need(state, key), Need::FinishJoin(_) | Need::Promote(_))
         && host.is_some_and(|host| state.is_up(key) && !has_stale_initial_cluster(state, key, host))

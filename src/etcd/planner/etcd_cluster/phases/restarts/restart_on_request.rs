@@ -2,7 +2,7 @@
 
 use crate::etcd_cluster::{
     findings::Remedy,
-    phases::{draft::Draft, members::join_members::is_only_promoted},
+    phases::{draft::Draft, members::join_members::needs_only_promotion},
     state::cluster::ClusterState,
 };
 
@@ -18,9 +18,9 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         let manifest = state.manifest(key);
         let is_due = manifest
             .is_some_and(|manifest| manifest.restart_trigger != state.desired.restart_trigger);
-        let is_started = findings.has(key, Remedy::Start)
-            || (findings.has(key, Remedy::Rejoin) && !is_only_promoted(state, key));
-        if is_due && !is_started {
+        let will_be_started = findings.has(key, Remedy::Start)
+            || (findings.has(key, Remedy::Rejoin) && !needs_only_promotion(state, key));
+        if is_due && !will_be_started {
             plan.request(key, Remedy::Restart);
         }
     }

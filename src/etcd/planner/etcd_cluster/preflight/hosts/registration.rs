@@ -9,7 +9,7 @@ pub enum Registration {
     /// The cluster must be registered again. A recovery without the state probes the nodes that the
     /// CA has recorded, and a CA on new hosts may have been restored from a backup that lacks the
     /// cluster.
-    Enter,
+    Reregister,
     /// The new CA has registered the cluster by signing. The former one must release its name.
     LeaveFormerCa,
 }
@@ -17,13 +17,14 @@ pub enum Registration {
 impl Registration {
     /// `former` and `before` are the CA and the configuration in the prior state.
     pub fn after_change(desired: &Desired, former: &Issuer, before: Option<&Desired>) -> Self {
-        let keeps_nodes = before.is_some_and(|before| {
+        // A user registers the cluster again by changing `renew_trigger`.
+        let has_same_nodes_and_trigger = before.is_some_and(|before| {
             before.nodes == desired.nodes && before.renew_trigger == desired.renew_trigger
         });
         match *former == desired.issuer {
-            true if keeps_nodes => Self::Current,
+            true if has_same_nodes_and_trigger => Self::Current,
             false if desired.change.former_issuer.is_some() => Self::LeaveFormerCa,
-            _ => Self::Enter,
+            _ => Self::Reregister,
         }
     }
 }
