@@ -3,10 +3,12 @@
 //! `/etc/resolv.conf` may list a company's server, and a public one as a fallback. If both are
 //! asked at once, the public one learns internal names, and its faster NXDOMAIN wins. So a server
 //! is asked only when the previous one has failed or is late, and never overrules it with NXDOMAIN.
+//! As in glibc, the servers are asked for one name of the search list after the other. Unlike
+//! glibc, the next name does not wait for a late server.
 
-use std::{io, net::IpAddr, time::Duration};
+use std::{collections::BTreeSet, io, net::IpAddr, time::Duration};
 
-use futures::{StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
+use futures::{StreamExt as _, future::BoxFuture, stream::FuturesOrdered};
 use hickory_resolver::{
     Hosts, TokioResolver,
     config::{LookupIpStrategy, ResolveHosts, ResolverConfig, ResolverOpts},
@@ -47,39 +49,77 @@ fn lookup_in_hosts_file(hosts: &Hosts, host: &str) -> Vec<IpAddr> {
     addresses
 }
 
-async fn ask_in_order(
+/// The fully qualified names to try for `host`, in the order of resolv.conf(5).
+fn candidates(config: &ResolverConfig, ndots: usize, host: &str) -> Result<Vec<Name>, NetError> {
+    // Unlike glibc, the strict parser rejects underscores.
+    let name = Name::from_str_relaxed(host)?;
+    if name.is_fqdn() {
+        return Ok(vec![name]);
+    }
+    let domains = config.search().iter().chain(config.domain());
+    let mut names: Vec<_> =
+        domains.filter_map(|domain| name.clone().append_domain(domain).ok()).collect();
+    let position = if usize::from(name.num_labels()) > ndots { 0 } else { names.len() };
+    names.insert(position, name.append_domain(&Name::root())?);
+    let mut seen = BTreeSet::new();
+    names.retain(|name| seen.insert(name.clone()));
+    Ok(names)
+}
+
+/// One resolver for each name server.
+fn resolvers(
     config: &ResolverConfig,
     mut options: ResolverOpts,
-    host: &str,
-) -> Result<Vec<IpAddr>, NetError> {
+) -> Result<Vec<TokioResolver>, NetError> {
     options.ip_strategy = LookupIpStrategy::Ipv4AndIpv6;
     options.use_hosts_file = ResolveHosts::Never;
     // Each query is retransmitted within its own timeout.
     options.attempts = 0;
-    let mut pending = FuturesUnordered::new();
-    let mut failure = NetError::Timeout;
-    for server in config.name_servers() {
-        let domain = config.domain().cloned();
-        let search = config.search().to_vec();
-        let alone = ResolverConfig::from_parts(domain, search, vec![server.clone()]);
+    let resolvers = config.name_servers().iter().map(|server| {
+        let alone = ResolverConfig::from_parts(None, Vec::new(), vec![server.clone()]);
         let builder = TokioResolver::builder_with_config(alone, TokioRuntimeProvider::default());
-        let resolver = builder.with_options(options.clone()).build()?;
-        pending.push(async move { Ok(resolver.lookup_ip(host).await?.iter().collect()) });
-        match timeout(NEXT_SERVER_DELAY, pending.next()).await {
-            Ok(Some(Ok(addresses))) => return Ok(addresses),
-            Ok(Some(Err(error))) => failure = error,
-            Ok(None) | Err(_) => {}
+        builder.with_options(options.clone()).build()
+    });
+    resolvers.collect()
+}
+
+async fn ask_in_order(
+    config: &ResolverConfig,
+    options: ResolverOpts,
+    host: &str,
+) -> Result<Vec<IpAddr>, NetError> {
+    let names = candidates(config, options.ndots, host)?;
+    let resolvers = resolvers(config, options)?;
+    let mut late_servers = BTreeSet::new();
+    let mut late_queries = FuturesOrdered::new();
+    let mut first_failure = None;
+    for name in names {
+        let mut failure = NetError::Timeout;
+        for (server, resolver) in resolvers.iter().enumerate() {
+            let mut query = Box::pin(resolver.lookup_ip(name.clone()));
+            // A server that is down delays the lookup once, not once for each name.
+            let is_late = late_servers.contains(&server);
+            let delay = if is_late { Duration::ZERO } else { NEXT_SERVER_DELAY };
+            match timeout(delay, &mut query).await {
+                Ok(Ok(found)) => return Ok(found.iter().collect()),
+                Ok(Err(error)) => failure = error,
+                Err(_) => {
+                    late_servers.insert(server);
+                    late_queries.push_back(query);
+                }
+            }
+            if failure.is_no_records_found() {
+                break;
+            }
         }
-        if failure.is_no_records_found() {
-            break;
+        first_failure.get_or_insert(failure);
+    }
+    while let Some(answer) = late_queries.next().await {
+        if let Ok(found) = answer {
+            return Ok(found.iter().collect());
         }
     }
-    while let Some(answer) = pending.next().await {
-        if answer.is_ok() {
-            return answer;
-        }
-    }
-    Err(failure)
+    Err(first_failure.unwrap_or(NetError::Timeout))
 }
 
 #[cfg(test)]
@@ -108,6 +148,13 @@ mod tests {
     }
 
     async fn answering(code: ResponseCode, delay: Duration) -> NameServerConfig {
+        answering_by_name(move |_| code, delay).await
+    }
+
+    async fn answering_by_name(
+        code_for: impl Fn(&str) -> ResponseCode + Send + 'static,
+        delay: Duration,
+    ) -> NameServerConfig {
         let ((socket, server), mut buffer) = (silent().await, [0; 512]);
         tokio::spawn(async move {
             tokio::time::sleep(delay).await;
@@ -115,6 +162,7 @@ mod tests {
                 let mut message =
                     Message::from_vec(&buffer[..size]).expect("a query").into_response();
                 let query = message.queries[0].clone();
+                let code = code_for(&query.name().to_ascii());
                 message.metadata.response_code = code;
                 if code == ResponseCode::NoError && query.query_type() == RecordType::A {
                     message.add_answer(Record::from_rdata(
@@ -166,5 +214,54 @@ mod tests {
         let mut hosts = Hosts::default();
         hosts.read_hosts_conf(&b"192.0.2.1 one.corp.test one # etcd"[..]).expect("a hosts file");
         assert_eq!(lookup_in_hosts_file(&hosts, "One"), [ADDRESS]);
+    }
+
+    /// A server that has one name, and says that no other exists.
+    async fn having(own: &'static str) -> NameServerConfig {
+        let code_for = move |name: &str| {
+            if name == own { ResponseCode::NoError } else { ResponseCode::NXDomain }
+        };
+        answering_by_name(code_for, Duration::ZERO).await
+    }
+
+    async fn search(servers: [NameServerConfig; 2], domains: &[&str], host: &str) -> Vec<IpAddr> {
+        let domains = domains.iter().map(|domain| domain.parse().expect("a domain")).collect();
+        let config = ResolverConfig::from_parts(None, domains, servers.into());
+        let found = timeout(TIMEOUT, ask_in_order(&config, ResolverOpts::default(), host)).await;
+        found.expect("an answer in time").expect("an address")
+    }
+
+    #[tokio::test]
+    async fn a_search_domain_does_not_hide_the_failure_of_the_first_server() {
+        for failure in [ResponseCode::Refused, ResponseCode::ServFail] {
+            let code_for = move |name: &str| {
+                if name.ends_with(".corp.test.") { ResponseCode::NXDomain } else { failure }
+            };
+            let first = answering_by_name(code_for, Duration::ZERO).await;
+            let servers = [first, having("store.example.test.").await];
+            assert_eq!(search(servers, &["corp.test"], "store.example.test").await, [ADDRESS]);
+        }
+    }
+
+    #[tokio::test]
+    async fn a_server_that_is_down_delays_a_long_search_list_only_once() {
+        let (_socket, down) = silent().await;
+        let domains = ["a.test", "b.test", "c.test", "d.test", "e.test", "f.test"];
+        let servers = [down, having("backup_store.f.test.").await];
+        assert_eq!(search(servers, &domains, "backup_store").await, [ADDRESS]);
+    }
+
+    #[test]
+    fn names_are_tried_in_the_order_of_glibc() {
+        let corp = || "corp.test".parse::<Name>().expect("a domain");
+        let config = ResolverConfig::from_parts(Some(corp()), vec![corp()], Vec::new());
+        for (host, expected) in [
+            ("a", &["a.corp.test.", "a."][..]),
+            ("a_b.c", &["a_b.c.", "a_b.c.corp.test."]),
+            ("a.", &["a."]),
+        ] {
+            let names = candidates(&config, 1, host).expect("a name");
+            assert_eq!(names.iter().map(Name::to_ascii).collect::<Vec<_>>(), expected);
+        }
     }
 }
