@@ -15,7 +15,7 @@ use std::{
 use formats::{
     backup::{
         BackupName, Catalogue, Encryption, Job, Manifest, REVISION_BUMP, Sealed, Secrets,
-        delta::Recovery, exceeds_quota, revision_flags,
+        exceeds_quota, revision_flags,
     },
     name::Name,
     timestamp::rfc3339,
@@ -111,24 +111,24 @@ pub(super) async fn rehearse(root: &Root, job: &Job, secrets: &Secrets) -> Resul
     }
     let mut text = format!("restore test of {} passed: {}", name.snapshot(), found?);
     if job.deltas.is_some()
-        && let Some(recovery) = Box::pin(deltas::choose(root, &bucket, job, &folder)).await?
+        && let Some(replay) = Box::pin(deltas::choose(root, &bucket, job, &folder)).await?
     {
-        let backup = (&bucket, folder.as_str(), &recovery.snapshot);
-        let replayed = restore(root, job, secrets, backup, binaries.as_deref(), Some(&recovery));
+        let backup = (&bucket, folder.as_str(), &replay.recovery.snapshot);
+        let replayed = restore(root, job, secrets, backup, binaries.as_deref(), Some(&replay));
         text = format!("{text}; {}", Box::pin(replayed).await?);
     }
     Ok(Outcome::Restored(text))
 }
 
 /// Restores one backup with the etcd binaries in `binaries`, or a CA backup if that is `None`.
-/// With a `recovery`, its deltas are applied first. Returns a summary.
+/// With a `replay`, its deltas are applied first. Returns a summary.
 async fn restore(
     root: &Root,
     job: &Job,
     secrets: &Secrets,
     (bucket, folder, name): (&Bucket, &str, &BackupName),
     binaries: Option<&str>,
-    recovery: Option<&Recovery>,
+    replay: Option<&deltas::Replay>,
 ) -> Result<String, Failed> {
     let path = format!("{folder}{}", name.manifest());
     let manifest = bucket.read(&path, MAX_MANIFEST_BYTES).await.map_err(store_failure)?;
@@ -147,9 +147,9 @@ async fn restore(
         let identity = identity(job, secrets, &KmsClients::default(), &manifest).await?;
         let path = format!("{folder}{}", name.snapshot());
         test.fetch(bucket, &path, identity).await?;
-        match (binaries, recovery) {
-            (Some(binaries), Some(recovery)) => {
-                Box::pin(test.replay(bucket, secrets, binaries, recovery)).await
+        match (binaries, replay) {
+            (Some(binaries), Some(replay)) => {
+                Box::pin(test.replay(bucket, secrets, binaries, replay)).await
             }
             (Some(binaries), None) => test.run(binaries).await,
             (None, _) => test.sign().await,

@@ -20,13 +20,13 @@ const HEADING: &str = "## One key for each cluster";
 const HELPER: &str = TAKE[0];
 
 /// The guide's policy, for this bucket and folder.
-fn policy(bucket: &Bucket, folder: &str) -> Result<String, Box<dyn Error>> {
+fn policy(bucket: &str, folder: &str) -> Result<String, Box<dyn Error>> {
     let text = code(GUIDE, HEADING, "json")?.concat();
-    Ok(text.replace("acme-etcd", bucket.name()).replace("k8s", folder))
+    Ok(text.replace("acme-etcd", bucket).replace("k8s", folder))
 }
 
 /// The cluster's policy with the action that the guide adds for the host of this attribute.
-fn policy_for(bucket: &Bucket, attribute: &str) -> Result<String, Box<dyn Error>> {
+pub(super) fn policy_for(bucket: &str, attribute: &str) -> Result<String, Box<dyn Error>> {
     let text = section(GUIDE, HEADING)?;
     let row = text.lines().find(|line| line.contains(attribute)).ok_or("a row")?;
     let action = row.split('`').find(|word| word.starts_with("s3:")).ok_or("an action")?;
@@ -86,10 +86,10 @@ fn the_policy_of_the_guide_confines_a_working_schedule_to_its_folders() -> Outco
     let gateway = site.lab.network().ok_or("a network")?.gateway(Family::V4);
     let bucket = Bucket::start_on(Server::Minio2024, gateway)?;
     let (store, age) = (bucket.client(), Age::new(site.directory())?);
-    let hosts = bucket.add_user("hosts", &policy(&bucket, "demo")?)?;
-    let retention = bucket.add_user("retention", &policy_for(&bucket, "retention.node")?)?;
-    let rehearsal = bucket.add_user("rehearsal", &policy_for(&bucket, "rehearsal.node")?)?;
-    let ca = bucket.add_user("authority", &policy(&bucket, "ca-main")?)?;
+    let hosts = bucket.add_user("hosts", &policy(bucket.name(), "demo")?)?;
+    let retention = bucket.add_user("retention", &policy_for(bucket.name(), "retention.node")?)?;
+    let rehearsal = bucket.add_user("rehearsal", &policy_for(bucket.name(), "rehearsal.node")?)?;
+    let ca = bucket.add_user("authority", &policy(bucket.name(), "ca-main")?)?;
 
     let blocks = format!(
         "cluster = etcd_cluster.demo.cluster\n point_in_time_recovery {{\n interval = \"15m\"\n \

@@ -82,6 +82,14 @@ async fn checksum(place: &Place) -> Result<String, store::Error> {
             let path = format!("{path}.sha256");
             match bucket.read(&path, MAX_CHECKSUM_FILE_BYTES).await {
                 Err(error) if error.kind == store::ErrorKind::Missing => Vec::new(),
+                // Ceph answers the read of a missing object with 403 if the right to list is
+                // limited to a prefix.
+                Err(error) if error.kind == store::ErrorKind::Denied => {
+                    if !bucket.list(&path).await.is_ok_and(|files| files.is_empty()) {
+                        return Err(error);
+                    }
+                    Vec::new()
+                }
                 read => read?,
             }
         }

@@ -1,6 +1,9 @@
 //! The part of a restore test that replays deltas.
 
-use std::io::{self, BufReader};
+use std::{
+    collections::BTreeSet,
+    io::{self, BufReader},
+};
 
 use formats::{
     backup::{
@@ -23,6 +26,14 @@ use crate::{
 
 type Sender = mpsc::Sender<io::Result<Vec<u8>>>;
 
+/// A recovery to test.
+pub(super) struct Replay {
+    pub(super) recovery: Recovery,
+    /// The files of its series. Only these are read, because Ceph answers the read of a missing
+    /// object with 403 if the right to list is limited to a prefix.
+    listed: BTreeSet<String>,
+}
+
 /// Chooses the recovery to test. It leads to the newest point, from the last snapshot after which a
 /// key has changed. Fails if no snapshot leads to that point. `folder` is the folder of the
 /// snapshots.
@@ -31,8 +42,9 @@ pub(super) async fn choose(
     bucket: &Bucket,
     job: &Job,
     folder: &str,
-) -> Result<Option<Recovery>, Failed> {
+) -> Result<Option<Replay>, Failed> {
     let deltas = chain::files(bucket, job).await.map_err(store_failure)?;
+    let listed = deltas.iter().map(|file| file.path.clone()).collect();
     let catalogue = Catalogue::new(bucket.list(folder).await.map_err(store_failure)?, Some(deltas));
     if let Some(saved_s) = catalogue.unreachable_delta_s(&job.cluster_id) {
         let why = format!(
@@ -50,7 +62,7 @@ pub(super) async fn choose(
     Ok(catalogue
         .starting_at(&snapshot.into_iter().collect(), RecoveryTarget::Latest)
         .ok()
-        .and_then(|choice| choice.recovery))
+        .and_then(|choice| Some(Replay { recovery: choice.recovery?, listed })))
 }
 
 impl RestoreTest<'_> {
@@ -61,15 +73,16 @@ impl RestoreTest<'_> {
         bucket: &Bucket,
         secrets: &Secrets,
         binaries: &str,
-        recovery: &Recovery,
+        replay: &Replay,
     ) -> Result<String, Failed> {
+        let recovery = &replay.recovery;
         let (sender, pieces) = mpsc::channel(4);
         let snapshot = self.snapshot();
         let revision = recovery.revision;
         let replayed = spawn_blocking(move || {
             recover(&snapshot, BufReader::new(ChunkReader::new(pieces)), revision, |_| {})
         });
-        let fed = Box::pin(self.feed(bucket, secrets, recovery, sender)).await;
+        let fed = Box::pin(self.feed(bucket, secrets, replay, sender)).await;
         let replayed = replayed.await.map_err(|error| Failed::internal("rehearsal", error))?;
         fed?;
         let replayed = replayed.map_err(|error| damaged(&recovery.name(), &error.to_string()))?;
@@ -88,21 +101,19 @@ impl RestoreTest<'_> {
         &self,
         bucket: &Bucket,
         secrets: &Secrets,
-        recovery: &Recovery,
+        Replay { recovery, listed }: &Replay,
         sender: Sender,
     ) -> Result<(), Failed> {
         let folder = chain::folder(self.job);
         let clients = store::KmsClients::default();
         for delta in &recovery.deltas {
             let path = format!("{folder}{}", delta.manifest());
-            let manifest = match bucket.read(&path, MAX_MANIFEST_BYTES).await {
-                Ok(text) => serde_json::from_slice(&text)
-                    .map_err(|error| damaged(&path, &error.to_string()))?,
+            let manifest = if listed.contains(&format!("{}{}", recovery.series, delta.manifest())) {
+                let text = bucket.read(&path, MAX_MANIFEST_BYTES).await.map_err(store_failure)?;
+                serde_json::from_slice(&text).map_err(|error| damaged(&path, &error.to_string()))?
+            } else {
                 // A delta that is encrypted to age recipients has no manifest.
-                Err(error) if error.kind == store::ErrorKind::Missing => {
-                    Manifest::draft("", "", "", 0)
-                }
-                Err(error) => return Err(store_failure(error)),
+                Manifest::draft("", "", "", 0)
             };
             let identity = identity(self.job, secrets, &clients, &manifest).await?;
             let path = format!("{folder}{}", delta.path());

@@ -164,6 +164,9 @@ fn newest(store: &Client) -> Result<String, Box<dyn Error>> {
 }
 
 mod soak {
+    use serde_json::{Value as Json, json};
+
+    use crate::backups::policy::policy_for;
     use lab::bucket::{KEY, SECRET};
     use tests::cluster::until;
 
@@ -244,6 +247,46 @@ mod soak {
         scene.restore(&bucket.client(), &lines)?;
         assert_eq!(scene.transfers()?, ["StageSnapshot"]);
         scene.site.down()
+    }
+
+    /// With this policy, radosgw answers the read of a missing object with 403.
+    #[test]
+    fn the_restore_test_replays_deltas_on_radosgw_with_the_documented_policy() -> Outcome {
+        let plain = HostSpec::new(Release::Bookworm);
+        let ceph = plain.clone().with_packages(&["ceph-mon", "ceph-osd", "radosgw"]);
+        let site = Site::prepared("ceph-policy", vec![plain.clone(), plain, ceph])?;
+        let address = format!("{}:7480", site.hosts()[2].address());
+        let script = format!(
+            "{}radosgw-admin user create --uid demo --display-name demo --access-key demo --secret \
+             \"$3\"",
+            include_str!("radosgw.sh")
+        );
+        site.hosts()[2].root_text(&["sh", "-ec", &script, "sh", &address, KEY, SECRET])?;
+        let owner = Client { endpoint: format!("http://{address}"), access_key: (KEY, SECRET) };
+        until("the bucket is created", || owner.request("PUT", "", &[]).is_ok())?;
+        let mut policy: Json = serde_json::from_str(&policy_for(owner.name(), "rehearsal")?)?;
+        for statement in policy["Statement"].as_array_mut().ok_or("a list")? {
+            statement["Principal"] = json!({ "AWS": ["arn:aws:iam:::user/demo"] });
+        }
+        owner.request("PUT", "?policy=", &["--data-binary", &policy.to_string()])?;
+
+        let user = Client { access_key: ("demo", SECRET), ..owner };
+        let recipient = Age::new(site.directory())?.recipient;
+        let schedule = format!(
+            "resource \"etcd_backup_schedule\" \"demo\" {{\n name = \"demo\"\n cluster = \
+             etcd_cluster.demo.cluster\n schedule = \"yearly\"\n secrets_version = 1\n recipients \
+             = [\"{recipient}\"]\n {}\n point_in_time_recovery {{}}\n rehearsal {{\n node = \
+             \"1\"\n identity = file(\"identity.txt\")\n }}\n}}\n",
+            s3(&user, "")
+        );
+        site.write("backups.tf", &schedule)?;
+        site.apply()?.expect_ok();
+        site.member(1).etcdctl(&["put", "color", "green"])?;
+        let rehearse = || site.hosts()[0].root_text(&[TAKE[0], "rehearse", "demo"]);
+        until("the deltas are replayed", || {
+            rehearse().expect("a restore test that passes").contains("replayed")
+        })?;
+        site.down()
     }
 
     #[test]
