@@ -185,6 +185,12 @@ pub enum HostKeyError {
         /// Lines with keys of other types.
         others: Vec<Place>,
     },
+    /// The entry of the host is in a line that has the two characters `\n` between its entries.
+    #[error(
+        "the host key of {host} is unknown, because {place} has the characters \\n in place of \
+         line breaks"
+    )]
+    EscapedLineBreaks { host: String, place: Place },
     /// Known hosts list another key of the same type.
     #[error(
         "the host key of {host} has changed: it presents {kind} {fingerprint}, but {known} is \
@@ -264,7 +270,7 @@ impl HostKeyError {
         match self {
             Self::Unknown { others, .. } => !others.is_empty(),
             // A refresh cannot see whether `machine` changes, so the plan reports this one.
-            Self::ChangedSinceFirstUse { .. } => false,
+            Self::ChangedSinceFirstUse { .. } | Self::EscapedLineBreaks { .. } => false,
             Self::Changed { .. }
             | Self::NotPinned { .. }
             | Self::Revoked { .. }
@@ -305,6 +311,9 @@ impl HostKeyError {
                  its etcd_step_ca",
                 self.trust_hint().unwrap_or_default(),
             ),
+            Self::EscapedLineBreaks { place, .. } => {
+                format!("put each entry of {} on a line of its own, without quotes", place.source)
+            }
             Self::Changed { place, line, .. } => format!(
                 "run `ssh-keygen -lf /etc/ssh/ssh_host_{}_key.pub` on the console of the host. If \
                  it prints this fingerprint, the host was reinstalled: replace {place} with: \

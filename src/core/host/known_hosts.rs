@@ -60,6 +60,8 @@ struct Entry {
 pub(crate) struct KnownKeys {
     entries: Vec<Entry>,
     sources: Vec<String>,
+    /// The first line in which an escaped line break hides an entry for the host.
+    escaped: Option<Place>,
 }
 
 /// The result of looking up a key in known hosts.
@@ -119,6 +121,9 @@ impl KnownKeys {
         let with_port = name(&host, port);
         for (index, line) in text.lines().enumerate() {
             let place = || Place { source: source.to_owned(), line: index + 1 };
+            if self.escaped.is_none() && has_escaped_entry(line, [&host, &with_port]) {
+                self.escaped = Some(place());
+            }
             // As in OpenSSH, a line that cannot be read matches no host.
             let Some((marker, patterns, key)) = parse(line) else {
                 continue;
@@ -136,6 +141,10 @@ impl KnownKeys {
     /// Names of the sources, for messages.
     pub(crate) fn sources(&self) -> &[String] {
         &self.sources
+    }
+
+    pub(crate) fn escaped(&self) -> Option<&Place> {
+        self.escaped.as_ref()
     }
 
     /// The types of the host's known keys. They are requested first, because the server presents
@@ -255,6 +264,14 @@ fn parse(line: &str) -> Option<(Marker, &str, &str)> {
         _ => (Marker::None, first, rest),
     };
     Some((marker, patterns, key.trim()))
+}
+
+/// Whether a line would have an entry for one of `names` if each `\n` in it were a line break, as
+/// in a CI variable that was pasted from JSON.
+fn has_escaped_entry(line: &str, names: [&str; 2]) -> bool {
+    let mut entries = line.split("\\n").filter_map(|part| parse(part.trim_start_matches('"')));
+    line.contains("\\n")
+        && entries.any(|(_, patterns, _)| names.iter().any(|name| matches(patterns, name)))
 }
 
 /// Whether a list of patterns matches `name`. A matching negated pattern takes precedence.

@@ -37,6 +37,8 @@ pub enum Refusal {
     WrongArchitecture,
     /// The user has no login shell, or the key has a forced command.
     NoShell,
+    /// The password of the user has expired, which also blocks logins with a key.
+    PasswordExpired,
     /// The image disables this login and names another user, as cloud-init does for root.
     LoginDisabled,
     /// `pam_nologin` blocks logins while the host boots or shuts down.
@@ -108,6 +110,9 @@ impl Refusal {
         let is_root = user == "root";
         if has(&["system is booting up", "system is going down"]) {
             return Self::Booting;
+        }
+        if has(&["password change required", "password has expired", "password is expired"]) {
+            return Self::PasswordExpired;
         }
         if has(&["etcd-node-fail-tool"]) {
             return Self::ToolMissing;
@@ -213,9 +218,8 @@ impl Refusal {
         }
         match end {
             End::Signal | End::Exit(129..=192) => Self::Killed,
-            // nologin(8), false(1) and forced commands all exit without any shell error about the
-            // launch script.
-            End::Exit(0 | 1) if !has(&["sh:", "sh ", "syntax", "etcd-node"]) => Self::NoShell,
+            // false(1) as the login shell, or a silent forced command.
+            End::Exit(0 | 1) if text.trim().is_empty() => Self::NoShell,
             End::Exit(_)
                 if has(&[
                     "syntax error",
@@ -282,6 +286,10 @@ impl Refusal {
                 "to observe with this key, set ETCD_READ_ONLY=true. To apply, use the full login."
                     .to_owned()
             }
+            Self::PasswordExpired => format!(
+                "set a new password for {user} on {host}. If {user} logs in only with a key, stop \
+                 it from expiring: run `chage --maxdays -1 --lastday -1 {user}` there as root."
+            ),
             Self::Booting => format!("try again when {host} has finished booting."),
             Self::SudoPasswordNeeded => format!(
                 "set sudo_password, or let {user} use sudo without one: put \"{user} ALL=(root) \
@@ -351,9 +359,11 @@ impl Refusal {
                 "the login scripts of {user} on {host} print too much in a non-interactive \
                  session; make them silent without a terminal."
             ),
-            Self::Unknown => {
-                format!("run `ssh {user}@{host} sudo -n true` by hand and check its output.")
-            }
+            Self::Unknown => format!(
+                "run `ssh {user}@{host} sudo -n true` by hand and check its output. Neither a \
+                 login script nor a forced command (command= in authorized_keys, ForceCommand in \
+                 sshd_config) may replace that command."
+            ),
         }
     }
 }
@@ -375,6 +385,7 @@ impl fmt::Display for Refusal {
             Self::Corrupt => "the upload was corrupted",
             Self::WrongArchitecture => "it is for another architecture",
             Self::NoShell => "the login has no shell that runs commands",
+            Self::PasswordExpired => "the password of the user has expired",
             Self::LoginDisabled => "the host does not allow logins as this user",
             Self::Booting => "the host is booting or shutting down",
             Self::UnsupportedShell => "the login shell does not understand the command",
@@ -407,5 +418,22 @@ mod tests {
         }
         let noexec = format!("etcd-node: 1: exec: {helper}: Permission denied");
         assert_eq!(refusal(&noexec), Refusal::Noexec);
+    }
+
+    #[test]
+    fn the_shell_is_not_blamed_for_what_the_host_explains_otherwise() {
+        for (text, expected) in [
+            (
+                "WARNING: Your password has expired.\nPassword change required but no TTY \
+                 available.",
+                Refusal::PasswordExpired,
+            ),
+            ("sudo: Account or password is expired, reset your password", Refusal::PasswordExpired),
+            ("Logins are closed during the maintenance window.", Refusal::Unknown),
+            ("This account is currently not available.", Refusal::NoShell),
+            ("", Refusal::NoShell),
+        ] {
+            assert_eq!(Refusal::classify(text, End::Exit(1), "ops", false), expected, "{text}");
+        }
     }
 }

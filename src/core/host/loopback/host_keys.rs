@@ -27,6 +27,20 @@ async fn refused(sshd: &Sshd, target: &SshTarget) -> Arc<HostKeyError> {
 
 #[tokio::test]
 #[ignore = "needs sshd; runs in `cargo lab test`"]
+async fn names_escaped_line_breaks_that_hide_the_key() {
+    let sshd = Sshd::start().await;
+    let unknown = refused(&sshd, &knowing(&sshd, String::new())).await;
+    let HostKeyError::Unknown { line, .. } = &*unknown else { panic!("{unknown:?}") };
+    for text in [format!("{line}\\n"), format!("# a comment\\r\\n{line}\\r\\n")] {
+        let error = refused(&sshd, &knowing(&sshd, text)).await.to_string();
+        assert!(error.contains("known_hosts, line 1 has the characters \\n in place"), "{error}");
+    }
+    let in_comment = knowing(&sshd, format!("{line} DOMAIN\\name"));
+    pool(&sshd).node(&in_comment).await.expect("a comment may have these characters");
+}
+
+#[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn the_hint_names_a_known_hosts_file_that_cannot_be_read() {
     let sshd = Sshd::start().await;
     let directory = sshd.path().join("directory");

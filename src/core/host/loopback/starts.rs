@@ -81,7 +81,8 @@ async fn a_banner_is_skipped_up_to_its_limit() {
 async fn distinguishes_a_forced_command_from_a_shell() {
     let sshd = Sshd::with(|_| "ForceCommand echo only backups here".to_owned()).await;
     let (refusal, output) = refusal(&pool(&sshd), &target(&sshd)).await;
-    assert_eq!((refusal, output.as_str()), (Refusal::NoShell, "only backups here"));
+    assert_eq!((refusal, output.as_str()), (Refusal::Unknown, "only backups here"));
+    assert!(refusal.hint("a", "ops", &output).contains("ForceCommand"));
 }
 
 #[tokio::test]

@@ -92,8 +92,9 @@ impl Session {
     /// Whether the peer responds within `limit`. Detects connections that died while this machine
     /// was suspended.
     pub(crate) async fn is_alive(&self, limit: Duration) -> bool {
-        !self.handle.is_closed()
-            && matches!(timeout(limit, self.handle.send_ping()).await, Ok(Ok(())))
+        // `send_ping` also succeeds if the connection closes while it waits.
+        matches!(timeout(limit, self.handle.send_ping()).await, Ok(Ok(())))
+            && !self.handle.is_closed()
     }
 }
 

@@ -83,6 +83,9 @@ impl Peer {
         let line = format!("{host} {}", host_key::line(&key));
         match verdict {
             Verdict::Known => None,
+            Verdict::Unknown { .. } if let Some(place) = self.known.escaped() => {
+                Some(HostKeyError::EscapedLineBreaks { host, place: place.clone() })
+            }
             Verdict::Unknown { others } => {
                 let sources = self.known.sources().to_vec();
                 Some(HostKeyError::Unknown { host, kind, fingerprint, line, sources, others })

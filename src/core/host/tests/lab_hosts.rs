@@ -233,7 +233,12 @@ async fn recognises_logins_without_a_shell_and_talks_past_chatty_ones() {
     bashrc("head -c 100000 /dev/zero | tr \"\\0\" x");
     assert_eq!(refusal(&target, helpers()).await, Refusal::TooMuchOutput);
     bashrc("echo not today; exit 1");
-    assert_eq!(refusal(&target, helpers()).await, Refusal::NoShell);
+    assert_eq!(refusal(&target, helpers()).await, Refusal::Unknown);
+    bashrc("");
+    root(host, "echo ops:expired | chpasswd; chage --maxdays 1 --lastday 1 ops");
+    assert_eq!(refusal(&target, helpers()).await, Refusal::PasswordExpired);
+    root(host, "chage --maxdays -1 --lastday -1 ops");
+    pool().node(&target).await.expect("the hint's command restores the login");
     bashrc("exec cat");
     let hurried = self::target(host, |profile| {
         profile.timing.start = Duration::from_millis(500);
@@ -249,7 +254,7 @@ async fn recognises_logins_without_a_shell_and_talks_past_chatty_ones() {
          /home/ops/.ssh/authorized_keys",
     );
     let refused = refusal(&target, helpers()).await;
-    assert!(matches!(refused, Refusal::NoShell), "{refused:?}");
+    assert!(matches!(refused, Refusal::Unknown), "{refused:?}");
     down(lab);
 }
 
