@@ -1,6 +1,6 @@
 //! systemd drop-ins that an operator adds to the provider's units. They are never removed and are
-//! not drift. One that overrides a setting of the unit is a problem, because no apply can correct
-//! it.
+//! not drift. One that overrides what the provider depends on, or weakens the sandbox, is a
+//! problem, because no apply can correct it.
 
 use std::{collections::BTreeMap, fmt::Write as _};
 
@@ -68,8 +68,8 @@ pub(crate) fn problems(name: &str, host: &HostFacts) -> Vec<Problem> {
                 "{cause}The provider does not manage drop-ins, so no apply will remove it."
             ))
             .hint(format!(
-                "Remove it on {name}, then run `systemctl daemon-reload` and `systemctl restart \
-                 {unit}`."
+                "Remove these settings on {name}, then run `systemctl daemon-reload` and \
+                 `systemctl restart {unit}`."
             ))
     };
     let deleted = host.units.values().flat_map(|fact| {

@@ -55,9 +55,10 @@ pub(super) fn written(
                 || differences(fact.content.as_deref(), fact.is_edited(), desired, key, node);
             found.extend(configuration(file, fact, unit, bootstrapped, differences));
         }
-        found.extend(
-            Managed::rendered(file).access(fact).map(|sentence| drifted(sentence, Remedy::Write)),
-        );
+        // Only systemd reads a unit, and it runs as root.
+        let managed = Managed::rendered(file);
+        let managed = if file.unit { managed.or_stricter(0) } else { managed };
+        found.extend(managed.access(fact).map(|sentence| drifted(sentence, Remedy::Write)));
     }
     let mut obsolete_paths = defragmentation::unwanted(desired).into_iter();
     let is_ours = |path: String| {

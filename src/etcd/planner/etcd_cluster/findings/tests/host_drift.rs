@@ -192,3 +192,14 @@ fn the_shared_data_directory_must_be_owned_by_root() {
         ],
     );
 }
+
+#[test]
+fn a_unit_that_only_root_can_read_is_not_drift() {
+    let hardened = |observed: &mut Observed| {
+        let files = host_mut(observed, "2").files.iter_mut();
+        for (_, unit) in files.filter(|(path, _)| path.starts_with("/etc/systemd/system/")) {
+            unit.mode = 0o600;
+        }
+    };
+    check(hardened, &expect![""]);
+}
