@@ -42,6 +42,14 @@ groups:
         annotations:
           summary: 'The p99 WAL fsync latency of etcd member {{ $labels.instance }} of {{ $labels.cluster }} is {{ $value | humanizeDuration }}'
           description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
+      - alert: EtcdPeerConnectionIsSlow
+        expr: 'histogram_quantile(0.99, sum by (cluster, instance, To, le) (rate(etcd_network_peer_round_trip_time_seconds_bucket{job="etcd"}[5m]))) > 0.15'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The p99 round-trip time from etcd member {{ $labels.instance }} of {{ $labels.cluster }} to member {{ $labels.To }} is {{ $value | humanizeDuration }}'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
       - alert: EtcdChangesItsLeaderOften
         expr: 'max by (cluster) (increase(etcd_server_leader_changes_seen_total{job="etcd"}[15m])) >= 4 unless on (cluster) (time() - max by (cluster) (process_start_time_seconds{job="etcd"}) < 1200)'
         for: 5m

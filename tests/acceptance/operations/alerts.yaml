@@ -13,6 +13,9 @@ tests:
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", cluster="k8s", instance="1", le="0.008"}', values: 0+100x30}
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", cluster="k8s", instance="1", le="0.064"}', values: 0+100x30}
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", cluster="k8s", instance="1", le="+Inf"}', values: 0+100x30}
+      - {series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="etcd", cluster="k8s", instance="1", To="a2", le="0.1024"}', values: 0+4x30}
+      - {series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="etcd", cluster="k8s", instance="1", To="a2", le="0.2048"}', values: 0+4x30}
+      - {series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="etcd", cluster="k8s", instance="1", To="a2", le="+Inf"}', values: 0+4x30}
       - {series: 'etcd_server_leader_changes_seen_total{job="etcd", cluster="k8s", instance="1"}', values: 9+0x30}
       - {series: 'etcd_server_proposals_failed_total{job="etcd", cluster="k8s", instance="1"}', values: 9+0x30}
       - {series: 'etcd_backup_timestamp_seconds{job="etcd", cluster="k8s", schedule="daily"}', values: -86400+0x30}
@@ -40,6 +43,9 @@ tests:
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", cluster="k8s", instance="1", le="0.008"}', values: 0+90x30}
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", cluster="k8s", instance="1", le="0.064"}', values: 0+100x30}
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", cluster="k8s", instance="1", le="+Inf"}', values: 0+100x30}
+      - {series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="etcd", cluster="k8s", instance="1", To="a2", le="0.1024"}', values: 0+1x30}
+      - {series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="etcd", cluster="k8s", instance="1", To="a2", le="0.2048"}', values: 0+4x30}
+      - {series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="etcd", cluster="k8s", instance="1", To="a2", le="+Inf"}', values: 0+4x30}
       - {series: 'etcd_server_leader_changes_seen_total{job="etcd", cluster="k8s", instance="1"}', values: 0+1x30}
       - {series: 'etcd_server_proposals_failed_total{job="etcd", cluster="k8s", instance="1"}', values: 0+1x30}
       - {series: 'etcd_backup_timestamp_seconds{job="etcd", cluster="k8s", schedule="daily"}', values: -180000+0x30}
@@ -59,6 +65,7 @@ tests:
           - {labels: '{alertname="EtcdTimersAreOutdated"}', value: 1}
           - {labels: '{alertname="EtcdDatabaseIsNearlyFull"}', value: 1}
           - {labels: '{alertname="EtcdDiskIsSlow"}', value: 1}
+          - {labels: '{alertname="EtcdPeerConnectionIsSlow"}', value: 1}
           - {labels: '{alertname="EtcdChangesItsLeaderOften"}', value: 1}
           - {labels: '{alertname="EtcdProposalsFail"}', value: 1}
           - {labels: '{alertname="EtcdBackupIsOld"}', value: 1}

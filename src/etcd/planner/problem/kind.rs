@@ -178,7 +178,7 @@ kinds! {
          clock that is wrong, for example with chrony.",
         NoRule("Use `node_timex_sync_status` of `node_exporter`.");
     DropIn(Warning, Problems):
-        "A drop-in overrides a setting of a unit",
+        "A drop-in overrides what the provider depends on, or weakens a sandbox",
         "Remove the setting, reload systemd and restart the unit.",
         NEEDS_CONFIGURATION;
     CaUnreachable(Warning, Problems):
@@ -259,7 +259,7 @@ kinds! {
     NetworkBlocked(Warning, Doctor):
         "A port is blocked, or a link stalls",
         "Check the firewalls and the MTU.",
-        Rules(&["EtcdChangesItsLeaderOften", "EtcdProposalsFail"]);
+        Rules(&["EtcdPeerConnectionIsSlow", "EtcdChangesItsLeaderOften", "EtcdProposalsFail"]);
     SlowDisk(Warning, Doctor):
         "A disk is slow",
         "Move other workloads off the disk, or move the data.",

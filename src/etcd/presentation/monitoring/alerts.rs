@@ -79,6 +79,16 @@ fn member_rules() -> Vec<Alert> {
             "The p99 WAL fsync latency of etcd member {{ $labels.instance }} of {{ \
              $labels.cluster }} is {{ $value | humanizeDuration }}",
         ),
+        // The limit is that of etcd's own rules (contrib/mixin).
+        rule(
+            "EtcdPeerConnectionIsSlow",
+            "histogram_quantile(0.99, sum by (cluster, instance, To, le) \
+             (rate(etcd_network_peer_round_trip_time_seconds_bucket{job=\"etcd\"}[5m]))) > 0.15",
+            "10m",
+            "warning",
+            "The p99 round-trip time from etcd member {{ $labels.instance }} of {{ \
+             $labels.cluster }} to member {{ $labels.To }} is {{ $value | humanizeDuration }}",
+        ),
         rule(
             "EtcdChangesItsLeaderOften",
             &format!(
