@@ -127,6 +127,66 @@ fn patroni_keeps_its_leader_through_a_renewal_a_restart_and_an_upgrade() -> Outc
     site.down()
 }
 
+#[test]
+fn postgresql_keeps_running_while_rbac_is_enabled_by_the_guide() -> Outcome {
+    let site = with_databases("patroni-rbac")?;
+    let databases = &site.hosts()[3..];
+    let primary = &databases[0];
+    let resources = |heading: &str| -> Outcome {
+        let text = demo_code(GUIDE, heading, "terraform")?.concat();
+        site.write("patroni.tf", &localize(&text, &site, databases))?;
+        site.apply()?.expect_ok();
+        Ok(())
+    };
+    site.write("main.tf", &site.with("version = \"3.7.3\"\nhttp_gateway = true")?)?;
+    resources("### Issue certificates")?;
+    start_on(&site, databases, "")?;
+    let (elected, started) = leadership(&site, primary)?;
+
+    let steps = demo_code(GUIDE, "### Enable RBAC under a running Patroni", "shell")?;
+    let [pause, restart, resume] = &steps[..] else { return Err("three commands".into()) };
+    site.write("main.tf", &site.with("admin_user = \"root\"")?)?;
+    site.apply()?.expect_ok();
+    primary.root_text(&["sh", "-ec", pause])?;
+    resources("### Use RBAC")?;
+    // An operator needs longer than the leader key lives.
+    let holder = || leadership(&site, primary).map(|(key, _)| key[0].clone()).unwrap_or_default();
+    wait(primary, "the leader key expires", || holder().is_null())?;
+    sql(primary, "create table paused ()")?;
+    let login = demo_code(GUIDE, "### Use RBAC", "yaml")?.concat();
+    for host in databases {
+        let path = host.root_directory().join("etc/patroni/config.yml");
+        fs::write(&path, fs::read_to_string(&path)?.replace("etcd3:\n", &login))?;
+        host.root_text(&["sh", "-ec", restart])?;
+    }
+    wait(primary, "the primary is the leader", || holder() == elected[0])?;
+    primary.root_text(&["sh", "-ec", resume])?;
+
+    expect_progress(&site, primary, &databases[1], "resumed")?;
+    assert_eq!(leadership(&site, primary)?.1, started, "{}", journal(primary));
+    site.expect_no_change()?;
+    site.down()
+}
+
+#[test]
+fn patroni_with_rbac_keeps_its_leader_from_3_5_to_3_7() -> Outcome {
+    let site = with_rbac("patroni-upgrade", "3.5.35")?;
+    let primary = &site.hosts()[3];
+    let elected = leadership(&site, primary)?;
+    let main = fs::read_to_string(site.directory().join("main.tf"))?;
+    site.write("main.tf", &main.replace("3.5.35", "3.7.3"))?;
+    let steps = demo_code(GUIDE, "### Avoid demotions", "shell")?;
+    let [pause, resume] = &steps[..] else { return Err("two commands".into()) };
+    primary.root_text(&["sh", "-ec", pause])?;
+    site.apply()?.expect_ok();
+    primary.root_text(&["sh", "-ec", resume])?;
+    expect_progress(&site, primary, &site.hosts()[4], "upgraded")?;
+    assert_eq!(leadership(&site, primary)?, elected, "{}", journal(primary));
+    assert!(site.member(1).etcdctl(&["endpoint", "status"])?.contains("3.7.3"));
+    site.expect_no_change()?;
+    site.down()
+}
+
 /// A second cluster on the same hosts, whose clients will have only passwords.
 const EVENTS: &str = r#"
 resource "etcd_cluster" "events" {
@@ -148,16 +208,22 @@ resource "etcd_rbac" "events" {
 }
 "#;
 
-/// Three hosts with the quickstart's cluster, and Patroni with RBAC on two more.
-fn with_rbac(name: &str) -> Result<Site, Box<dyn Error>> {
+/// Three hosts for the quickstart's cluster, and two with Patroni's packages.
+fn with_databases(name: &str) -> Result<Site, Box<dyn Error>> {
     let plain = HostSpec::new(Release::Bookworm);
     let database = plain.clone().with_packages(&PACKAGES);
     let hosts = [vec![plain; 3], vec![database; 2]].concat();
     let mut site = Site::prepared(name, hosts)?.with_helper()?;
     site.environment.push(("TF_VAR_patroni_password", "change-me".into()));
     on(&site, &[1, 2, 3])?;
-    let lines = "version = \"3.7.3\"\nhttp_gateway = true\nadmin_user = \"root\"";
-    site.write("main.tf", &site.with(lines)?)?;
+    Ok(site)
+}
+
+/// The quickstart's cluster with this version of etcd, and Patroni with RBAC.
+fn with_rbac(name: &str, version: &str) -> Result<Site, Box<dyn Error>> {
+    let site = with_databases(name)?;
+    let lines = format!("version = \"{version}\"\nhttp_gateway = true\nadmin_user = \"root\"");
+    site.write("main.tf", &site.with(&lines)?)?;
     let resources = demo_code(GUIDE, "### Use RBAC", "terraform")?.concat();
     site.write("patroni.tf", &localize(&resources, &site, &site.hosts()[3..]))?;
     let first = site.apply()?;
@@ -170,7 +236,8 @@ fn with_rbac(name: &str) -> Result<Site, Box<dyn Error>> {
 
 #[test]
 fn patroni_keeps_its_leader_while_all_hosts_drain_and_reboot_at_once() -> Outcome {
-    let site = with_rbac("patch-day")?;
+    // From 3.6 on, Debian's Patroni has to be paused.
+    let site = with_rbac("patch-day", "3.5.35")?;
     site.write("events.tf", EVENTS)?;
     site.apply()?.expect_ok();
     let passwords = "client_admission = \"password\"\n  admin_user";
@@ -219,7 +286,7 @@ fn the_primary_outlasts_the_restore_of_a_cluster_that_is_down() -> Outcome {
 
 /// The snapshot's leader key names the host that is a lagging replica by the time of the restore.
 fn restore_after_a_switchover(name: &str, is_down: bool) -> Outcome {
-    let site = with_rbac(name)?;
+    let site = with_rbac(name, "3.7.3")?;
     let (replica, primary) = (&site.hosts()[3], &site.hosts()[4]);
     expect_progress(&site, replica, primary, "created")?;
     site.member(1).etcdctl(&["snapshot", "save", "/root/snapshot.db"])?;
