@@ -18,6 +18,7 @@ use crate::{
         values::{UNKNOWN, dynamic},
     },
     model::{
+        config::Node,
         event::Setup,
         fault::Fault,
         world::{Shared, locked},
@@ -88,6 +89,42 @@ fn an_unsaved_ca_is_resumed_until_a_finished_cluster_uses_it() {
         workspace.configuration = whole;
         workspace.apply_unsaved().await;
         workspace.expect_refusal("import {").await;
+    });
+}
+
+#[test]
+fn a_standby_that_missed_an_unsaved_move_does_not_hide_it() {
+    run(async |mut workspace| {
+        // It sorts before the active node, so it is asked first.
+        let standby = key("a");
+        locked(&workspace.world).assign_new_host(&standby);
+        let render = |world: &Shared, omits_machines| {
+            let world = locked(world);
+            let blueprint = Blueprint { omits_machines, ..Blueprint::default() };
+            let mut configuration = blueprint.render(&world);
+            let host = world.nodes[&standby].host.clone();
+            configuration.get_mut(CA).expect("a CA")["nodes"]["a"] = json!({ "host": host });
+            configuration
+        };
+        workspace.configuration = render(&workspace.world, true);
+        workspace.apply().await.expect("a creation");
+        let old_cluster = workspace.cluster().clone();
+        let mut old_state = workspace.state.clone();
+        let old_copy = locked(&workspace.world).host(&standby).ca.clone();
+        {
+            let mut world = locked(&workspace.world);
+            let keys = ["1", "2", "3"].map(key).into_iter();
+            let nodes = keys.map(|key| (key, Node::at(world.next_address()))).collect();
+            world.move_nodes(&nodes);
+        }
+        workspace.configuration = render(&workspace.world, false);
+        workspace.apply().await.expect("a move");
+
+        locked(&workspace.world).host(&standby).ca = old_copy;
+        old_state.extend(workspace.state.remove_entry(CA));
+        workspace.state = old_state;
+        *workspace.cluster() = old_cluster;
+        workspace.expect_refusal("has moved to hosts that are not in this state").await;
     });
 }
 
