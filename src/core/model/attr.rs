@@ -102,6 +102,12 @@ impl<T> List<T> {
         self.known().into_iter().flatten().filter_map(Attr::known)
     }
 
+    /// The known elements, each with its index in the list.
+    pub fn indexed(&self) -> impl Iterator<Item = (usize, &T)> {
+        let all = self.known().into_iter().flatten().enumerate();
+        all.filter_map(|(index, element)| Some((index, element.known()?)))
+    }
+
     /// The known elements.
     pub fn to_vec(&self) -> Vec<T>
     where

@@ -14,6 +14,8 @@ mod attr;
 mod diagnostic;
 pub mod field;
 pub mod json;
+mod known;
+mod line_endings;
 mod number;
 mod object;
 mod path;

@@ -168,13 +168,14 @@ impl Place {
                 .map(|to| Self::BucketOrDirectory(Box::new(to)));
         };
         let mut diagnostics = Diagnostics::default();
-        let is_elsewhere = !config.storage.s3.is_null() || !config.local.directory.is_null();
+        let is_elsewhere =
+            config.storage.s3.known().is_some() || config.local.directory.known().is_some();
         if is_elsewhere {
             let detail = "node cannot be combined with s3 or directory. Remove node, or remove \
                           the other two.";
             diagnostics.error(Config::NODE, "Conflicting snapshot destinations", detail);
         }
-        if !config.storage.kms_credentials.is_null() {
+        if config.storage.kms_credentials.known().is_some() {
             let detail = "With node, the host encrypts the snapshot with its own instance role. \
                           Remove kms_credentials, or use s3 or directory instead of node.";
             diagnostics.error(Config::NODE, "kms_credentials would have no effect", detail);
@@ -262,7 +263,11 @@ impl Resource<Config> for EtcdSnapshot {
                 && !storage.kms_credentials.is_unknown();
             let mut diagnostics = match Place::read(config) {
                 Err(diagnostics) if is_known => diagnostics,
-                _ => storage.check_access_keys(),
+                read => {
+                    let mut diagnostics = storage.check_access_keys();
+                    diagnostics.extend_known(read.err().unwrap_or_default(), &config.to_value());
+                    diagnostics
+                }
             };
             diagnostics.extend(local_directory::check(&config.local));
             diagnostics.extend(kms::check(storage));

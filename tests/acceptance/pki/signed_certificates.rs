@@ -43,6 +43,13 @@ fn signs_only_the_key_of_a_request_and_reissues_in_time() -> Outcome {
     let provider = provider::EtcdProvider::new();
     tests::defaults::expect_same_when_written(&site, &provider, "etcd_signed_certificate")?;
 
+    // A checkout on Windows, and a request that was saved with its description.
+    let request = fs::read_to_string(site.directory().join("app.csr"))?;
+    for saved in [request.replace('\n', "\r\n"), format!("Certificate Request:\n{request}\n")] {
+        site.write("app.csr", &saved)?;
+        site.expect_no_change()?;
+    }
+
     let first = deliver(&site, host)?;
     let shown = shell(host, "openssl x509 -in app.crt -noout -text")?;
     assert!(shown.contains("Subject: CN = app\n"), "{shown}");

@@ -73,20 +73,8 @@ pub fn resolve(
     let mut ssh_routes: BTreeMap<_, &str> = BTreeMap::new();
     let mut advertised: BTreeMap<String, &str> = BTreeMap::new();
     for (key, config) in entries {
-        let parsed = match NodeKey::parse(key) {
-            Ok(parsed) => parsed,
-            Err(error) => {
-                diagnostics.error(
-                    NODES.key(key),
-                    "Invalid node key",
-                    format!(
-                        "{error}. The key is a permanent part of unit names and paths.{}",
-                        NodeKey::near(key)
-                            .map_or_else(String::new, |near| format!(" Write \"{near}\"."))
-                    ),
-                );
-                continue;
-            }
+        let Some(parsed) = read_key(key, diagnostics) else {
+            continue;
         };
         let Some(address) = address_of(key, config, diagnostics) else {
             continue;
@@ -137,6 +125,27 @@ pub fn resolve(
         nodes.insert(parsed, node);
     }
     nodes
+}
+
+/// Validates the key and the known members of a node that [`resolve`] does not get yet.
+pub(super) fn check_partly_known(key: &str, config: &NodeConfig, diagnostics: &mut Diagnostics) {
+    let mut found = Diagnostics::new();
+    read_key(key, &mut found);
+    check_names(key, config, &mut found);
+    if config.host.is_empty() {
+        found.0.retain(|diagnostic| diagnostic.path != NodeConfig::path(key, NodeConfig::HOST));
+    }
+    diagnostics.extend(found.errors());
+}
+
+fn read_key(key: &str, diagnostics: &mut Diagnostics) -> Option<NodeKey> {
+    let report = |error| {
+        let near =
+            NodeKey::near(key).map_or_else(String::new, |near| format!(" Write \"{near}\"."));
+        let detail = format!("{error}. The key is a permanent part of unit names and paths.{near}");
+        diagnostics.error(NODES.key(key), "Invalid node key", detail);
+    };
+    NodeKey::parse(key).map_err(report).ok()
 }
 
 fn address_of(key: &str, config: &NodeConfig, diagnostics: &mut Diagnostics) -> Option<IpAddr> {

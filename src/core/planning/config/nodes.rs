@@ -13,7 +13,7 @@ use model::{Diagnostic, Diagnostics, Path, Type, Value, field::Field};
 pub use super::node::NODES;
 use super::{
     address,
-    node::{Node, NodeConfig},
+    node::{Node, NodeConfig, check_partly_known},
     suggestion::nearest,
 };
 
@@ -218,6 +218,7 @@ fn read(value: &Value, diagnostics: &mut Diagnostics) -> Nodes {
     for (key, entry) in entries {
         let place = place.clone().key(key);
         if entry.is_unknown() {
+            check_partly_known(key, &NodeConfig::default(), diagnostics);
             nodes.is_unknown = true;
             continue;
         }
@@ -282,6 +283,9 @@ fn node(
             "Node \"{key}\" has no host. Set host to the name or address that SSH connects to."
         );
         diagnostics.push(Diagnostic::error("Node without host", detail).at(place.clone()));
+    }
+    if !is_known {
+        check_partly_known(key, &config, diagnostics);
     }
     is_known.then_some(config)
 }

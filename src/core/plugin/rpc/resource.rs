@@ -219,13 +219,15 @@ pub(super) async fn plan(
         // With its write-only values, Core's proposal would differ from every state.
         let mut planned = decode(request.proposed_new_state.as_ref(), &entry.ty)?;
         entry.schema.block.nullify_write_only(&mut planned);
-        let change = Change {
+        let mut change = Change {
             prior: decode(request.prior_state.as_ref(), &entry.ty)?,
             planned,
             config: decode(request.config.as_ref(), &entry.ty)?,
             private: request.prior_private.clone(),
             identity: entry.read_identity(request.prior_identity.as_ref())?,
         };
+        entry.schema.block.keep_line_endings(&change.prior, &mut change.planned);
+        entry.schema.block.keep_line_endings(&change.prior, &mut change.config);
         Ok((change, entry))
     });
     let (change, entry) = match prepared {
@@ -301,13 +303,14 @@ pub(super) async fn apply(
 ) -> wire::apply_resource_change::Response {
     let prepared = find(rpc, &request.type_name).and_then(|entry| {
         rpc.catalog.provider.object.refuses_changes().map_or(Ok(()), Err)?;
-        let change = Change {
+        let mut change = Change {
             prior: decode(request.prior_state.as_ref(), &entry.ty)?,
             planned: decode(request.planned_state.as_ref(), &entry.ty)?,
             config: decode(request.config.as_ref(), &entry.ty)?,
             private: request.planned_private.clone(),
             identity: entry.read_identity(request.planned_identity.as_ref())?,
         };
+        entry.schema.block.keep_line_endings(&change.prior, &mut change.config);
         Ok((change, entry))
     });
     let (change, entry) = match prepared {

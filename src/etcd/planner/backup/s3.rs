@@ -146,6 +146,7 @@ impl ServerSideEncryption {
     fn check(&self, diagnostics: &mut Diagnostics) {
         match (self.server_side_encryption.as_deref(), self.sse_kms_key_id.known()) {
             (None | Some("AES256"), None) => {}
+            (None, Some(_)) if self.server_side_encryption.is_unknown() => {}
             (Some("aws:kms" | "aws:kms:dsse"), key_id) => {
                 let is_valid =
                     |id: &String| !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_graphic());

@@ -186,6 +186,7 @@ impl Storage {
                 }
                 Some(Encryption::Kms(kms))
             }
+            _ if keys.kms_key_id.is_unknown() || self.passphrase.is_unknown() => None,
             (given, _, has_passphrase) => {
                 let summary = if given.is_some() || has_passphrase {
                     "Conflicting encryption settings"

@@ -151,19 +151,9 @@ impl Desired {
             None => ("30m", 90),
         };
         let calendar = schedule::read(config.schedule.as_deref().unwrap_or(default_schedule));
-        let destination = config.storage.destination(config.directory.cloned(), diagnostics);
-        if let Some(path) = config.directory.known() {
-            paths::check(
-                Config::DIRECTORY,
-                path,
-                "Backups",
-                &format!("{HOME}/backups"),
-                diagnostics,
-            );
-        }
+        let destination = read_destination(config, diagnostics);
         let rules = config.retention.or_default();
-        let is_enforced = !rules.node.is_null() || !config.directory.is_null();
-        let retention = retention::read(&rules, days, is_enforced, diagnostics);
+        let retention = read_retention(config, days, diagnostics);
         let retention_node = rules.node.as_deref().and_then(|key| {
             let found = nodes.keys().find(|node| node.as_str() == key).cloned();
             if found.is_none() {
@@ -220,6 +210,40 @@ impl Desired {
             }
         }
     }
+}
+
+impl Config {
+    /// The checks of [`Desired::read`] that need neither the cluster nor the nodes.
+    pub fn check_without_cluster(&self) -> Diagnostics {
+        let mut diagnostics = Diagnostics::new();
+        read_name(self, &mut diagnostics);
+        read_destination(self, &mut diagnostics);
+        read_retention(self, 1, &mut diagnostics);
+        if let Some(block) = self.point_in_time_recovery.known() {
+            let has_bucket = !self.storage.s3.is_null();
+            let schedule = Schedule { has_bucket, is_of_ca: false, days: None };
+            point_in_time::read(block, schedule, &mut diagnostics);
+        }
+        diagnostics
+    }
+}
+
+fn read_destination(config: &Config, diagnostics: &mut Diagnostics) -> Option<Destination> {
+    let destination = config.storage.destination(config.directory.cloned(), diagnostics);
+    if let Some(path) = config.directory.known() {
+        paths::check(Config::DIRECTORY, path, "Backups", &format!("{HOME}/backups"), diagnostics);
+    }
+    destination
+}
+
+fn read_retention(
+    config: &Config,
+    default_days: i64,
+    diagnostics: &mut Diagnostics,
+) -> Option<Retention> {
+    let rules = config.retention.or_default();
+    let is_enforced = !rules.node.is_null() || !config.directory.is_null();
+    retention::read(&rules, default_days, is_enforced, diagnostics)
 }
 
 fn read_name(config: &Config, diagnostics: &mut Diagnostics) -> Option<Name> {

@@ -88,10 +88,7 @@ impl Desired {
         trusted_roots: Roots,
         diagnostics: &mut Diagnostics,
     ) -> Option<Self> {
-        let name = Name::parse(&config.common.name.or_default());
-        if let Err(error) = &name {
-            diagnostics.error(Common::NAME, "Invalid name", format!("{error}."));
-        }
+        let name = read_name(config, diagnostics);
         let nodes = node::resolve(&config.common.nodes, diagnostics);
         if config.common.nodes.is_empty() {
             diagnostics.error(
@@ -100,14 +97,7 @@ impl Desired {
                 "Add the hosts that need the certificate to nodes.",
             );
         }
-        let user = config.user.cloned().unwrap_or_else(|| "root".to_owned());
-        let group = config.group.cloned().unwrap_or_else(|| user.clone());
-        for (attribute, name) in [(Config::USER, &user), (Config::GROUP, &group)] {
-            if !system_user::is_name(name) {
-                let detail = format!("\"{name}\" is not a valid system {attribute} name.");
-                diagnostics.error(attribute, format!("Invalid {attribute}"), detail);
-            }
-        }
+        let (user, group) = read_owner(config, diagnostics);
         if issuer.is_external() && config.common_name.as_deref() == Some("") {
             diagnostics.error(
                 Config::COMMON_NAME,
@@ -115,7 +105,7 @@ impl Desired {
                 "Set common_name to a name, or remove it.",
             );
         }
-        let is_revocable = read_revocable(config, &issuer, diagnostics);
+        let is_revocable = read_revocable(config, issuer.is_external(), diagnostics);
         let key_mode = read_mode(config.key_mode.as_deref(), diagnostics);
         let common_name =
             common_name::read(config.common_name.as_deref(), &cluster.name, diagnostics);
@@ -132,7 +122,7 @@ impl Desired {
         }
         let [ca_file, certificate_file, key_file] = paths.map(|(_, path)| path);
         Some(Self {
-            name: name.ok()?,
+            name: name?,
             id: String::new(),
             nodes,
             cluster,
@@ -167,6 +157,46 @@ impl Desired {
     }
 }
 
+impl Config {
+    /// The checks of [`Desired::read`] that need neither the cluster nor the nodes.
+    pub fn check_without_cluster(&self) -> Diagnostics {
+        let mut diagnostics = Diagnostics::new();
+        read_name(self, &mut diagnostics);
+        read_owner(self, &mut diagnostics);
+        read_revocable(self, false, &mut diagnostics);
+        read_mode(self.key_mode.as_deref(), &mut diagnostics);
+        check_sans(self, &mut diagnostics);
+        let paths = self.paths().into_iter();
+        let paths = paths.filter_map(|(attribute, path)| Some((attribute, path.cloned()?)));
+        check_paths(&paths.collect::<Vec<_>>(), &mut diagnostics);
+        if let Some(unit) = self.reload_unit.known() {
+            check_unit(unit, &mut diagnostics);
+        }
+        diagnostics
+    }
+}
+
+fn read_name(config: &Config, diagnostics: &mut Diagnostics) -> Option<Name> {
+    let name = Name::parse(&config.common.name.or_default());
+    if let Err(error) = &name {
+        diagnostics.error(Common::NAME, "Invalid name", format!("{error}."));
+    }
+    name.ok()
+}
+
+/// The user and the group of the files.
+fn read_owner(config: &Config, diagnostics: &mut Diagnostics) -> (String, String) {
+    let user = config.user.cloned().unwrap_or_else(|| "root".to_owned());
+    let group = config.group.cloned().unwrap_or_else(|| user.clone());
+    for (attribute, name) in [(Config::USER, &user), (Config::GROUP, &group)] {
+        if !system_user::is_name(name) {
+            let detail = format!("\"{name}\" is not a valid system {attribute} name.");
+            diagnostics.error(attribute, format!("Invalid {attribute}"), detail);
+        }
+    }
+    (user, group)
+}
+
 fn check_sans(config: &Config, diagnostics: &mut Diagnostics) {
     node::check_sans(&Config::SANS.into(), &config.sans.to_vec(), diagnostics);
     for san in config.sans.elements().filter(|san| is_reserved(san)) {
@@ -181,10 +211,10 @@ fn check_sans(config: &Config, diagnostics: &mut Diagnostics) {
     }
 }
 
-fn read_revocable(config: &Config, issuer: &Issuer, diagnostics: &mut Diagnostics) -> bool {
+fn read_revocable(config: &Config, is_external: bool, diagnostics: &mut Diagnostics) -> bool {
     let is_revocable = config.revoke_on_destroy.is_true();
     let why = "step-ca would renew a stolen copy under a serial number that cannot be revoked.";
-    if is_revocable && issuer.is_external() {
+    if is_revocable && is_external {
         let summary = "revoke_on_destroy requires an etcd_step_ca";
         diagnostics.error(Config::REVOKE_ON_DESTROY, summary, format!("The external {why}"));
     }

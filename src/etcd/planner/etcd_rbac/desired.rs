@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use formats::pki::role::{self, ROOT_USER};
-use model::{Attr, AttributeName, Diagnostics, Path, field::Field as _};
+use model::{Attr, AttributeName, Diagnostics, Model as _, Path, field::Field as _};
 
 use super::{
     config::{Config, PermissionConfig, RoleConfig, UserConfig},
@@ -29,12 +29,23 @@ impl Desired {
         config.check_maps(diagnostics);
         let roles = config.all_roles();
         let mut users = config.all_users();
-        for user in users.known_mut()?.values_mut().filter_map(Attr::known_mut) {
+        let all = users.known_mut().into_iter().flat_map(BTreeMap::values_mut);
+        for user in all.filter_map(Attr::known_mut) {
             user.password = Attr::Null;
         }
         if config.enabled.is_unknown() || !roles.is_wholly_known() || !users.is_wholly_known() {
+            let mut found = Diagnostics::new();
+            Self::of(&config.without_unknown_maps(), !roles.is_unknown(), &mut found);
+            diagnostics.extend_known(found, &config.to_value());
             return None;
         }
+        Some(Self::of(config, true, diagnostics))
+    }
+
+    /// `has_all_roles` is false if unknown values may add roles.
+    fn of(config: &Config, has_all_roles: bool, diagnostics: &mut Diagnostics) -> Self {
+        let roles = config.all_roles();
+        let users = config.all_users();
         let mut desired = Self::default();
         desired.rules.is_enabled = config.enabled.known() != Some(&false);
         for (name, role) in roles.entries() {
@@ -46,13 +57,13 @@ impl Desired {
         for (name, user) in users.entries() {
             let path = config.user_path(name);
             check_name(Config::USER, name, &path, diagnostics);
-            check_user(name, user, &desired.rules, &path, diagnostics);
+            check_user(name, user, has_all_roles.then_some(&desired.rules), &path, diagnostics);
             desired.rules.users.insert(name.clone(), user.role_names().cloned().collect());
             if let Some(version) = user.password_version.cloned() {
                 desired.password_versions.insert(name.clone(), version);
             }
         }
-        Some(desired)
+        desired
     }
 }
 
@@ -83,7 +94,7 @@ fn check_name(block: AttributeName, name: &str, path: &Path, diagnostics: &mut D
 fn check_user(
     name: &str,
     user: &UserConfig,
-    rules: &Rules,
+    rules: Option<&Rules>,
     path: &Path,
     diagnostics: &mut Diagnostics,
 ) {
@@ -102,7 +113,10 @@ fn check_user(
                     "To let these clients access all keys, give the user a role with prefix = \
                      \"\".",
                 );
-        } else if role != ROOT_USER && !rules.roles.contains_key(role) {
+        } else if let Some(rules) = rules
+            && role != ROOT_USER
+            && !rules.roles.contains_key(role)
+        {
             let near = nearest(role, rules.roles.keys().map(String::as_str));
             let near = near.map_or_else(String::new, |near| format!(" Did you mean {near:?}?"));
             let detail =

@@ -44,6 +44,17 @@ impl Config {
         })
     }
 
+    /// A copy without the blocks and maps that are unknown as a whole, and would hide the others.
+    pub(super) fn without_unknown_maps(&self) -> Self {
+        Self {
+            role: self.role.or_default().into(),
+            roles: self.roles.or_default().into(),
+            user: self.user.or_default().into(),
+            users: self.users.or_default().into(),
+            ..self.clone()
+        }
+    }
+
     /// Where the configuration defines a role.
     pub(super) fn role_path(&self, name: &str) -> Path {
         match self.roles.entry(name) {

@@ -99,7 +99,7 @@ impl Desired {
         if entries.is_empty() {
             diagnostics.error(Common::NODES, "No nodes", "A CA needs at least one node.");
         }
-        if !entries.contains_key(&active) {
+        if !entries.contains_key(&active) && !entries.is_unknown {
             diagnostics.error(
                 Config::ACTIVE_NODE,
                 "No such node",
@@ -280,6 +280,8 @@ fn read_lifetimes(config: &Config, diagnostics: &mut Diagnostics) -> [String; 3]
     let [min, default, max] =
         [0, 1, 2].map(|index: usize| duration::milliseconds(&lifetimes[index]));
     if let (Some(min), Some(default), Some(max)) = (min, default, max)
+        && !config.min_lifetime.is_unknown()
+        && !config.max_lifetime.is_unknown()
         && (min > default || default > max || max > u64::from(CA_LIFETIME_HOURS) * 3_600_000)
     {
         diagnostics.error(
@@ -312,8 +314,8 @@ fn check_previous_unit(
         let detail = format!("{unit:?} is not the name of a service, such as \"step-ca.service\".");
         diagnostics.error(Config::TAKE_OVER_UNIT, "Invalid unit name", detail);
     } else if *certificates != Certificates::default()
-        || !config.import_certificate_file.is_null()
-        || !config.import_key_file.is_null()
+        || config.import_certificate_file.known().is_some()
+        || config.import_key_file.known().is_some()
     {
         diagnostics.error(
             Config::TAKE_OVER_UNIT,

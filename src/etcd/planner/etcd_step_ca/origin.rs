@@ -51,7 +51,7 @@ impl Origin {
         }
         match root {
             Some(root) => check_chain(&chain, root, diagnostics),
-            None if chain.is_empty() => {}
+            None if chain.is_empty() || config.parent_root.is_unknown() => {}
             None => {
                 diagnostics.error(
                     Config::SIGNED_CHAIN,
@@ -118,6 +118,9 @@ fn read_import(
                 }
             }
             Some(Import::Files { certificate: certificate.clone(), key: key.clone() })
+        }
+        _ if config.import_certificate_file.is_unknown() || config.import_key_file.is_unknown() => {
+            None
         }
         (_, (certificate, _)) => {
             let attribute = match certificate {

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{AttributeName, Diagnostics, Path};
+use model::{AttributeName, Diagnostics, Model as _, Path};
 use semver::Version;
 
 use super::{
@@ -55,8 +55,8 @@ impl Options {
                 options.validate_and_set_extra(name, name, text, version, &mut taken, diagnostics);
             }
         }
-        // Check combinations only if each value is valid.
-        if diagnostics.0.len() == already {
+        // Check combinations only if each value is known and valid.
+        if diagnostics.0.len() == already && config.attributes.unknown_inputs().is_empty() {
             options.check_combinations(&config.attributes, diagnostics);
         }
         options

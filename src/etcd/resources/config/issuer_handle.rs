@@ -86,7 +86,11 @@ pub(crate) fn read(issuer: &Attr<IssuerHandle>, diagnostics: &mut Diagnostics) -
     if let Some(rest) = rest.known_mut() {
         rest.root_fingerprint = Attr::Null;
     }
-    if !rest.is_wholly_known() {
+    // An external CA is identified by its fingerprint alone.
+    let is_unidentified = |handle: &IssuerHandle| {
+        handle.root_fingerprint.is_unknown() && handle.nodes.known().is_some_and(Vec::is_empty)
+    };
+    if !rest.is_wholly_known() || issuer.known().is_some_and(is_unidentified) {
         return None;
     }
     let handle = issuer.known().and_then(parse);

@@ -275,6 +275,7 @@ pub(super) fn read(config: &Config, diagnostics: &mut Diagnostics) -> Read<Desir
             node::resolve(nodes, diagnostics);
         }
         read_interval(&config.point_in_time_recovery.or_default(), diagnostics);
+        diagnostics.extend_known(config.check_without_cluster(), &config.to_value());
     }
     let desired = source.and_then(|of_cluster| {
         let mut found = Diagnostics::default();

@@ -71,6 +71,7 @@ pub(super) fn read(config: &Config, diagnostics: &mut Diagnostics) -> Read<Desir
         check_sans(&Config::SANS.into(), &config.sans.to_vec(), diagnostics);
         read_lifetime(config.certificate_lifetime.as_deref(), diagnostics);
         root_certificate::trusted(&config.trusted_roots, Config::TRUSTED_ROOTS, diagnostics);
+        diagnostics.extend_known(config.check_without_cluster(), &config.to_value());
     }
     let desired = known.and_then(|(cluster, issuer)| {
         let mut found = Diagnostics::default();

@@ -27,6 +27,7 @@ pub(super) fn read(
     let is_unknown = (nodes.is_unknown && !has_bad_nodes)
         || config.unknown_inputs().iter().any(|name| *name != Common::NODES);
     if is_unknown {
+        diagnostics.extend_known(validate_partly(config, archives), &config.to_value());
         return Read { unknown: config.unknown(), nodes, issuer, desired: None };
     }
     let roots =
@@ -49,6 +50,14 @@ pub(super) fn read(
     }
     diagnostics.extend(found);
     Read { unknown: config.unknown(), nodes, issuer, desired }
+}
+
+/// Validates a configuration with unknown values, as far as that needs no issuer.
+fn validate_partly(config: &Config, archives: &Archives) -> Diagnostics {
+    let mut found = Diagnostics::new();
+    let roots = root_certificate::trusted(&config.trusted_roots, Config::TRUSTED_ROOTS, &mut found);
+    Desired::read(config, issuer_handle::anonymous(), roots, archives, &mut found);
+    found
 }
 
 #[cfg(test)]

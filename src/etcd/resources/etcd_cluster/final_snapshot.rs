@@ -23,21 +23,24 @@ use crate::{
 
 const NAME: AttributeName = Config::FINAL_SNAPSHOT;
 
-/// Validates the block, if it is fully known.
+/// Validates the block, as far as it is known.
 pub(super) fn check(block: &Attr<FinalSnapshot>) -> Diagnostics {
     let Some(known) = block.known() else {
         return Diagnostics::new();
     };
     let mut diagnostics = Diagnostics::default();
     let storage = known.storage();
-    if block.is_wholly_known()
-        && let Err(mut found) = snapshot::destination(&storage, &known.local)
-    {
+    let mut found = snapshot::destination(&storage, &known.local).err().unwrap_or_default();
+    if block.is_wholly_known() {
         // Core cannot find the line of a block, or of an attribute that is not set.
         for diagnostic in found.0.iter_mut().filter(|one| one.path == Path::NONE) {
             diagnostic.path = Keys::RECIPIENTS.into();
         }
         diagnostics.extend_in(NAME, found);
+    } else {
+        let mut certain = Diagnostics::new();
+        certain.extend_known(found, &block.encode());
+        diagnostics.extend_in(NAME, certain);
     }
     diagnostics.extend_in(NAME, kms::check(&storage));
     diagnostics.extend_in(NAME, local_directory::check(&known.local));

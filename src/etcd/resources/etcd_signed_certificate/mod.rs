@@ -136,6 +136,11 @@ impl Resource<Config> for EtcdSignedCertificate {
 
     fn plan(&self, mut change: Change<Config>) -> BoxFuture<'_, Plan<Config>> {
         Box::pin(async move {
+            // A request that is only written differently keeps its certificate.
+            let request = |config: &Config| csr::read(config.csr.known()?).ok();
+            if request(&change.prior).is_some_and(|was| request(&change.planned) == Some(was)) {
+                change.planned.csr.clone_from(&change.prior.csr);
+            }
             if change.is_creation() {
                 change.planned.mark_computed_unknown();
             } else if !change.planned.keeps_certificate(&change.prior) {

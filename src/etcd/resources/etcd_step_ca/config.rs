@@ -22,16 +22,18 @@ pub(super) fn read(
     diagnostics.extend(bad_nodes);
     let mut unknown = config.unknown_inputs();
     unknown.retain(|name| *name != Common::NODES || !has_bad_nodes);
-    let mut desired = None;
     let mut found = Diagnostics::new();
-    if unknown.is_empty() {
-        let certificates = origin::parse(config, &mut found);
-        desired = Desired::read(config, &certificates, archives, &mut found);
-    }
+    let certificates = origin::parse(config, &mut found);
+    let mut desired = Desired::read(config, &certificates, archives, &mut found);
     if has_bad_nodes {
         found.remove_at_attributes(&[Common::NODES, Config::ACTIVE_NODE]);
     }
-    diagnostics.extend(found);
+    if unknown.is_empty() {
+        diagnostics.extend(found);
+    } else {
+        diagnostics.extend_known(found, &config.to_value());
+        desired = None;
+    }
     if diagnostics.has_errors() {
         desired = None;
     }

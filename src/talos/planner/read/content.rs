@@ -44,6 +44,9 @@ pub(super) fn variant(config: &Config, diagnostics: &mut Diagnostics) -> Option<
         architecture: Architecture::parse(architecture?)?,
         secure_boot: config.secure_boot.is_true(),
     };
+    if config.architecture.is_unknown() {
+        return None;
+    }
     let known = Platform::find(&variant.platform)?;
     if let Some(fault) =
         known.unsupported_reason(&variant.version, variant.architecture, variant.secure_boot)
@@ -138,7 +141,7 @@ fn raw_schematic(config: &Config, yaml: &str, diagnostics: &mut Diagnostics) -> 
 
 fn schematic_from_attributes(config: &Config, diagnostics: &mut Diagnostics) -> Option<Schematic> {
     let extensions = config.extensions.to_vec();
-    for (index, name) in extensions.iter().enumerate() {
+    for (index, name) in config.extensions.indexed() {
         if !extension::is_name(name) {
             diagnostics.error(
                 Config::EXTENSIONS.index(index),
@@ -149,7 +152,7 @@ fn schematic_from_attributes(config: &Config, diagnostics: &mut Diagnostics) -> 
                 ),
             );
         }
-        if extensions[..index].contains(name) {
+        if config.extensions.indexed().any(|(earlier, other)| earlier < index && other == name) {
             diagnostics.error(
                 Config::EXTENSIONS.index(index),
                 "Duplicate extension",
@@ -205,7 +208,7 @@ fn bootloader(config: &Config, diagnostics: &mut Diagnostics) -> Option<Bootload
 }
 
 pub(super) fn kernel_args(config: &Config, diagnostics: &mut Diagnostics) {
-    for (index, argument) in config.kernel_args.elements().enumerate() {
+    for (index, argument) in config.kernel_args.indexed() {
         if argument.is_empty() || argument.contains(char::is_whitespace) {
             diagnostics.error(
                 Config::KERNEL_ARGS.index(index),

@@ -1,12 +1,12 @@
 //! Validates the configuration of `talos_artifact_copy`.
 
 use formats::endpoint::{Endpoint, InvalidUrl};
-use model::{AttributeName, Diagnostics, Model};
+use model::{Attr, AttributeName, Diagnostics, Model};
 use planning::config::endpoint::check_base;
 
 use super::{
     destinations::{check_destinations, file_name, targets},
-    kubernetes, nulls,
+    known, kubernetes, nulls,
 };
 use crate::{
     config::{CopyConfig, Handle},
@@ -23,11 +23,20 @@ impl Desired {
     pub fn read_copy(config: &CopyConfig, diagnostics: &mut Diagnostics) -> Option<Self> {
         // Attributes of the source that are unknown until its apply do not affect the desired
         // state.
-        let id = config.source.member(|source| &source.artifact_id);
-        if id.is_unknown() || !config.unknown_inputs().is_empty() {
+        let source = config.source.or_default();
+        let Handle { artifact_id, talos_version, architecture, format, url, oci, path, .. } =
+            &source;
+        let may_get_location = url.is_unknown() || path.is_unknown();
+        // The plan knows that the image will be in a registry before it knows the digest.
+        let has_location = url.known().is_some() || !oci.is_null() || path.known().is_some();
+        if config.source.is_unknown()
+            || [artifact_id, talos_version, architecture, format].into_iter().any(Attr::is_unknown)
+            || (may_get_location && !has_location)
+            || !config.unknown_inputs().is_empty()
+        {
+            known::check_copy(config, diagnostics);
             return None;
         }
-        let source = config.source.or_default();
         let common = &config.common;
         nulls::check_nodes(common, diagnostics);
         if diagnostics.has_errors() {
@@ -77,13 +86,7 @@ impl Desired {
         };
         check_destinations(&desired, diagnostics);
         check_source_attributes(&source, diagnostics);
-        // The plan knows that the image will be in a registry before it knows the digest.
-        let Handle { url, oci, path, .. } = &source;
-        if url.known().is_none()
-            && oci.is_null()
-            && path.known().is_none()
-            && format != Format::None
-        {
+        if !has_location && format != Format::None {
             diagnostics.error(
                 CopyConfig::SOURCE,
                 "The source has no location",

@@ -69,6 +69,12 @@ pub(super) fn installer(
     })
 }
 
+pub(super) fn check_repository(repository: &str, diagnostics: &mut Diagnostics) {
+    if let Some(fault) = reference::repository_error(repository) {
+        diagnostics.error(Config::ARTIFACT_REPOSITORY, "Invalid repository", fault);
+    }
+}
+
 pub(super) fn targets(
     blocks: &List<ProxmoxConfig>,
     diagnostics: &mut Diagnostics,
@@ -76,7 +82,7 @@ pub(super) fn targets(
     let before = diagnostics.0.len();
     let mut nodes: BTreeMap<&str, String> = BTreeMap::new();
     let mut targets: Vec<StorageTarget> = Vec::new();
-    for (index, config) in blocks.elements().enumerate() {
+    for (index, config) in blocks.indexed() {
         let at = |name| ProxmoxConfig::path(index, name);
         let storage = config.storage.or_default();
         if !file::is_storage(&storage) {
@@ -182,7 +188,7 @@ pub(super) fn check_destinations(desired: &Desired, diagnostics: &mut Diagnostic
     }
 }
 
-fn local_file(path: &str, diagnostics: &mut Diagnostics) {
+pub(super) fn local_file(path: &str, diagnostics: &mut Diagnostics) {
     let name = path.rsplit('/').next().unwrap_or_default();
     if ["", ".", ".."].contains(&name.trim()) {
         diagnostics.error(

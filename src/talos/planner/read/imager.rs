@@ -90,7 +90,7 @@ fn check_images(config: &Config, builder: &BuilderConfig, diagnostics: &mut Diag
             diagnostics.error(path, "Invalid image", format!("\"{image}\": {fault}"));
         }
     };
-    for (index, image) in config.extension_images.elements().enumerate() {
+    for (index, image) in config.extension_images.indexed() {
         check(Config::EXTENSION_IMAGES.index(index), image, input_error);
     }
     // The container engine runs the imager from its own image store, so the imager cannot be a

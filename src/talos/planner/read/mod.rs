@@ -4,6 +4,7 @@ mod content;
 mod copy;
 mod destinations;
 mod imager;
+mod known;
 mod nulls;
 
 use crate::{
@@ -17,7 +18,7 @@ use crate::{
 
 pub use content::FactoryInputs;
 use content::{factory, variant};
-use destinations::{check_destinations, file_name, installer, targets};
+use destinations::{check_destinations, check_repository, file_name, installer, targets};
 use imager::imager;
 use model::{AttributeName, Diagnostics, Model};
 use planning::config::suggestion::nearest;
@@ -31,6 +32,7 @@ impl Desired {
         diagnostics: &mut Diagnostics,
     ) -> Option<Self> {
         if !config.unknown_inputs().is_empty() {
+            known::check_artifact(config, diagnostics);
             return None;
         }
         nulls::check_artifact(config, diagnostics);
@@ -40,12 +42,7 @@ impl Desired {
         let common = &config.common;
         let variant = variant(config, diagnostics);
         let kubernetes = kubernetes(config.kubernetes_version.as_deref(), diagnostics);
-        let mode = one_of(
-            Config::MODE,
-            config.mode.as_deref().unwrap_or("factory"),
-            &["factory", "imager"],
-            diagnostics,
-        );
+        let mode = mode(config, diagnostics);
         let format = format(config.image_format.as_deref().unwrap_or("iso"), diagnostics);
         let source = match (mode, &variant) {
             (Some("imager"), Some(variant)) => {
@@ -65,9 +62,7 @@ impl Desired {
             Some(config) => Some(installer(config, &variant, &short, diagnostics)?),
         };
         let artifact = config.artifact_repository.as_deref().and_then(|repository| {
-            if let Some(fault) = reference::repository_error(repository) {
-                diagnostics.error(Config::ARTIFACT_REPOSITORY, "Invalid repository", fault);
-            }
+            check_repository(repository, diagnostics);
             let id = source.as_ref()?.id();
             Some(Tagged {
                 repository: repository.to_owned(),
@@ -112,6 +107,11 @@ fn one_of<'a>(
         );
     }
     found
+}
+
+fn mode(config: &Config, diagnostics: &mut Diagnostics) -> Option<&'static str> {
+    let text = config.mode.as_deref().unwrap_or("factory");
+    one_of(Config::MODE, text, &["factory", "imager"], diagnostics)
 }
 
 fn kubernetes(text: Option<&str>, diagnostics: &mut Diagnostics) -> Option<KubernetesVersion> {

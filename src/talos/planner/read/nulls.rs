@@ -21,7 +21,7 @@ pub(super) fn check_artifact(config: &Config, diagnostics: &mut Diagnostics) {
 }
 
 pub(super) fn check_nodes(common: &Common, diagnostics: &mut Diagnostics) {
-    for (index, block) in common.proxmox.elements().enumerate() {
+    for (index, block) in common.proxmox.indexed() {
         let path = ProxmoxConfig::path(index, ProxmoxConfig::NODES);
         check_list(&path, &block.nodes, diagnostics);
     }
