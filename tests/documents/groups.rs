@@ -8,7 +8,17 @@ use crate::{links::pages, root};
 
 const CLUSTER: &[Group<'static>] = &[
     ("Essential", &["name", "nodes", "issuer", "version", "deletion_protection"]),
-    ("Network", &["client_port", "peer_port", "server_sans", "metrics_port", "metrics_address"]),
+    (
+        "Network",
+        &[
+            "client_port",
+            "client_address",
+            "peer_port",
+            "server_sans",
+            "metrics_port",
+            "metrics_address",
+        ],
+    ),
     (
         "Client access",
         &[

@@ -216,7 +216,7 @@ const OPTIONS: &[EtcdOption] = &[
     managed("initial-cluster-state", "it is derived from the live cluster").at_first_start(),
     managed("name", "it is derived from name and the node key"),
     managed("data-dir", "use data_dir"),
-    managed("listen-client-urls", "use address and client_port"),
+    managed("listen-client-urls", "use address, client_address and client_port"),
     managed("advertise-client-urls", "use advertise and client_port"),
     managed("listen-peer-urls", "use address and peer_port"),
     managed("initial-advertise-peer-urls", "use advertise and peer_port"),

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use formats::{endpoint::Endpoint, etcd::configuration::Configuration};
+use formats::{
+    endpoint::Endpoint,
+    etcd::{configuration::Configuration, member::local_endpoint},
+};
 
 use crate::{
     files::{bounded, root::Root},
@@ -47,9 +50,9 @@ fn with_preferred_certificate(root: &Root, mut query: EtcdQuery) -> EtcdQuery {
 fn configured_endpoint(root: &Root, path: &str) -> Option<String> {
     let file = bounded::read(&root.checked_path(path).ok()?).ok()?;
     let text = String::from_utf8(file.bytes).ok()?;
-    let mut urls = Configuration::parse(&text).get("listen-client-urls")?.split(',');
     let is_local = |url: Endpoint<'_>| matches!(url.host, "127.0.0.1" | "::1");
-    urls.find(|url| Endpoint::split(url).is_some_and(is_local)).map(str::to_owned)
+    local_endpoint(&Configuration::parse(&text))
+        .filter(|url| Endpoint::split(url).is_some_and(is_local))
 }
 
 pub(crate) fn request_timeout(query: &EtcdQuery) -> Duration {

@@ -43,34 +43,50 @@ pub(super) fn all(
             service,
             held_address,
         };
-        // An active member has already bound its ports, so skip the scan of all open files.
-        let holder = if active.contains(&query.unit) {
-            None
-        } else {
-            let listeners = port::all_listeners().into_iter();
-            let mut listeners: Vec<_> =
-                listeners.filter(|(address, _)| collides(address)).collect();
-            listeners.sort();
-            listeners.into_iter().find_map(|(address, socket)| {
-                let (process, unit) = port::holder(&socket);
-                let service = if unit.is_empty() { process } else { unit };
-                (!service.is_empty() && service != query.unit)
-                    .then(|| conflict(service, address.to_string()))
-            })
-        };
+        let holders = holders(&own, &query.unit, active.contains(&query.unit));
         for (unit, addresses) in &enabled {
-            let is_holder = holder.as_ref().is_some_and(|holder| holder.service == *unit);
+            let is_holder = holders.iter().any(|(service, _)| service == unit);
             if *unit != query.unit && !is_holder && addresses.iter().any(collides) {
                 conflicts.push(conflict(unit.clone(), String::new()));
             }
         }
-        conflicts.extend(holder);
+        let held = holders.into_iter();
+        conflicts.extend(held.map(|(service, address)| conflict(service, address.to_string())));
     }
     Ok(conflicts)
 }
 
+/// The other services that listen on a member's addresses, each with the first such address.
+fn holders(own: &[SocketAddr], own_unit: &str, is_active: bool) -> Vec<(String, SocketAddr)> {
+    // Finding a holder scans all open files. An active member has bound its specific addresses, but
+    // may not have bound a wildcard yet.
+    let in_doubt: Vec<_> =
+        own.iter().filter(|own| !is_active || own.ip().is_unspecified()).collect();
+    if in_doubt.is_empty() {
+        return Vec::new();
+    }
+    let mut listeners = port::all_listeners();
+    listeners.retain(|(address, _)| in_doubt.iter().any(|own| overlaps(**own, *address)));
+    listeners.sort();
+    // That one is the member's.
+    if is_active && listeners.len() == 1 {
+        return Vec::new();
+    }
+    let mut holders: Vec<(String, SocketAddr)> = Vec::new();
+    for (address, socket) in listeners {
+        let (process, unit) = port::holder(&socket);
+        let service = if unit.is_empty() { process } else { unit };
+        let is_listed = holders.iter().any(|(other, _)| *other == service);
+        if !service.is_empty() && service != own_unit && !is_listed {
+            holders.push((service, address));
+        }
+    }
+    holders
+}
+
 fn overlaps(own: SocketAddr, other: SocketAddr) -> bool {
-    own.port() == other.port() && (other.ip().is_unspecified() || own.ip() == other.ip())
+    let has_wildcard = own.ip().is_unspecified() || other.ip().is_unspecified();
+    own.port() == other.port() && (has_wildcard || own.ip() == other.ip())
 }
 
 /// Enabled services that start an etcd server, are not running, and are not in the ledger, each

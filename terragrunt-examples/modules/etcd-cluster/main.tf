@@ -21,6 +21,7 @@ resource "etcd_cluster" "this" {
   client_port               = local.cluster.client_port
   peer_port                 = local.cluster.peer_port
   metrics_port              = local.cluster.metrics_port
+  client_address            = local.cluster.client_address
   metrics_address           = local.cluster.metrics_address
   http_gateway              = local.cluster.http_gateway
   password_only_clients     = local.cluster.password_only_clients

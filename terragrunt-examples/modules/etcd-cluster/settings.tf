@@ -72,6 +72,7 @@ locals {
     heartbeat_interval_ms     = var.heartbeat_interval_ms
     http_gateway              = var.http_gateway
     join_endpoints            = var.join_endpoints
+    client_address            = var.client_address
     metrics_address           = var.metrics_address
     metrics_port              = var.metrics_port
     name                      = var.name

@@ -58,6 +58,12 @@ variable "metrics_port" {
   default     = null
 }
 
+variable "client_address" {
+  description = "Where client_port listens: node or all."
+  type        = string
+  default     = null
+}
+
 variable "metrics_address" {
   description = "Where metrics_port listens: loopback, node or all."
   type        = string

@@ -113,6 +113,7 @@ variable "clusters" {
 locals {
   settings = [
     "nodes", "api_servers", "etcd_version", "client_port", "peer_port", "metrics_port", "metrics_address", "certificate_revocation", "http_gateway",
+    "client_address",
     "defragmentation_hour", "data_dir", "wal_dir", "server_sans", "take_over", "certificate_lifetime", "renewal_timers",
     "renew_trigger", "user", "release_sha256", "heartbeat_interval_ms", "election_timeout_ms", "snapshot_count",
     "quota_backend_bytes", "auto_compaction_mode", "auto_compaction_retention", "extra_options", "deletion_protection",

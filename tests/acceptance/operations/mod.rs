@@ -1,6 +1,7 @@
 //! Changes and repairs of a running cluster.
 
 pub(crate) mod actions;
+pub(crate) mod client_address;
 pub(crate) mod data;
 pub(crate) mod directories;
 pub(crate) mod drift;

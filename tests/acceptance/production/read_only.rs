@@ -8,23 +8,31 @@ use std::{
 
 use lab::bucket;
 use serde_json::json;
-use tests::{Outcome, Run, cluster::until, frozen, read_only::create_user};
+use tests::{Outcome, Run, cluster::until, frozen, page::code, read_only::create_user};
 
 use super::{HELPER, Production};
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
 pub(super) const UNKNOWN: &str = "Drift and health are unknown";
+const MAINTENANCE: &str = "docs/guides/maintenance.md";
+const AS_DRIFT: &str = "-var=ssh_user=drift";
 const NO_SECRETS: &str = "-var=secrets={}";
 
 impl Production {
-    /// Creates the user, and leaves the login to the environment.
+    /// Creates the user, and uses the example's own provider block.
     pub(super) fn with_read_only_user(mut self) -> Result<Self> {
         create_user(&self.site)?;
-        let head = self.site.head().replace("user ", "# user ").replace("private_key_file", "#");
-        self.site.write("provider.tf", &head)?;
-        let key = self.site.hosts()[0].private_key_file();
-        self.site.environment.push(("ETCD_SSH_PRIVATE_KEY_FILE", key));
+        self.site.write("provider.tf", include_str!("../../../examples/production/provider.tf"))?;
+        let host = &self.site.hosts()[0];
+        self.site
+            .write("user.auto.tfvars.json", &json!({ "ssh_user": host.user() }).to_string())?;
+        let environment = [
+            ("ETCD_SSH_PRIVATE_KEY_FILE", host.private_key_file()),
+            ("ETCD_SSH_KNOWN_HOSTS_FILE", host.known_hosts_file()),
+            ("ETCD_DOWNLOAD_MIRROR", self.site.archives().to_owned()),
+        ];
+        self.site.environment.extend(environment);
         Ok(self)
     }
 
@@ -40,7 +48,10 @@ impl Production {
     }
 
     fn read_only(&self, arguments: &[&str]) -> Result<Run> {
-        self.as_drift(self.site.command(arguments)?.args(["-no-color", NO_SECRETS]), "true")
+        self.as_drift(
+            self.site.command(arguments)?.args(["-no-color", NO_SECRETS, AS_DRIFT]),
+            "true",
+        )
     }
 
     pub(super) fn read_only_plan(&self) -> Result<Run> {
@@ -145,6 +156,33 @@ fn expect_secrets_to_stay(production: &Production) -> Outcome {
     Ok(())
 }
 
+/// What operators and their hardening tools do to a healthy host.
+fn expect_local_habits_to_pass(production: &Production) -> Outcome {
+    production
+        .shell(&code(MAINTENANCE, "## Limit memory and processor time", "shell")?.concat())?;
+    production.shell(
+        "cd /etc/systemd/system
+         printf '%s\\n' [Service] OOMScoreAdjust=-999 Nice=-10 RestartSec=5 CPUAffinity=0 \
+         CPUWeight=200 Environment=GOGC=50 ProtectSystem=full > etcd-k8s-1.service.d/tuning.conf
+         chmod 600 etcd-*.service etcd-*.timer step-*.service step-*.timer
+         systemctl daemon-reexec
+         chmod o-rwx /home/drift; test $(id -u drift) -ge 1000",
+    )?;
+    assert_eq!(findings(&production.read_only_plan()?), [""; 0]);
+    let status = production.read_only_status()?;
+    assert!(!status.text.contains("drop-in") && !status.text.contains("mode"), "{status}");
+    Ok(())
+}
+
+/// The login cannot observe whether a new port is free.
+fn expect_unchecked_changes_to_be_named(production: &Production) -> Outcome {
+    let change = "resource \"etcd_cluster\" \"k8s\" {\n peer_port = 2480\n}\n";
+    production.site.write("port_override.tf", change)?;
+    let plan = production.read_only_plan()?;
+    plan.expect_output("could not check whether the new ports and addresses can be used");
+    production.site.write("port_override.tf", "")
+}
+
 #[test]
 fn the_login_reports_what_root_does_and_can_do_nothing_else() -> Outcome {
     let production = Production::prepared("read-only")?.with_read_only_user()?.applied()?;
@@ -154,13 +192,20 @@ fn the_login_reports_what_root_does_and_can_do_nothing_else() -> Outcome {
     let processes = || production.shell("systemctl show -p MainPID etcd-k8s-1 step-ca");
     let before = processes()?;
     production.admit(Some("drift"))?;
-    site.run(&["apply", "-auto-approve", NO_SECRETS])?.expect_ok();
+    let third = &site.hosts()[2];
+    third.root_text(&["usermod", "--login", "renamed", "drift"])?;
+    let apply = site.run(&["apply", "-auto-approve", "-no-color", NO_SECRETS])?;
+    apply.expect_ok();
+    apply.expect_output(&format!("The user drift does not exist on {}", third.address()));
+    third.root_text(&["usermod", "--login", "drift", "renamed"])?;
     assert_eq!(processes()?, before);
     frozen::records::keep_and_check_all("records", &site.hosts()[0], &production.bucket)?;
     assert_eq!(findings(&production.expect_same_reports()?), [""; 0]);
     production
-        .as_drift(&mut site.command(&["plan", "-no-color"])?, "")?
+        .as_drift(&mut site.command(&["plan", "-no-color", AS_DRIFT])?, "")?
         .expect_output("set ETCD_READ_ONLY=true");
+    expect_local_habits_to_pass(&production)?;
+    expect_unchecked_changes_to_be_named(&production)?;
 
     production.member(1).etcdctl(&["user", "add", "guest", "--no-password"])?;
     production
@@ -227,9 +272,8 @@ mod soak {
         // No refresh with the full login has closed the creation yet.
         assert_eq!(findings(&production.read_only_plan()?), [""; 0]);
 
-        let mut plan = site.command(&["plan", "-no-color"])?;
-        let with_wrong_key =
-            plan.env("ETCD_READ_ONLY", "true").env("ETCD_SSH_USER", "drift").output()?;
+        let mut plan = site.command(&["plan", "-no-color", AS_DRIFT])?;
+        let with_wrong_key = plan.env("ETCD_READ_ONLY", "true").output()?;
         Run::from(with_wrong_key).expect_output(&format!("Error: {UNKNOWN}"));
 
         third.kill()?;

@@ -54,7 +54,8 @@ const KINDS: &[(Kind, &str)] = &[
     (Other, "region kms_region kms_key_id sse_kms_key_id encrypters decrypters tags compression"),
     (Other, "server_side_encryption auto_compaction_mode client_admission converge delivery"),
     (Other, "accept_losses retire key_mode reload_unit take_over_unit may_issue roles users"),
-    (Other, "access key permission.prefix range_end certificate_domain metrics_address no_proxy"),
+    (Other, "access key permission.prefix range_end certificate_domain no_proxy"),
+    (Other, "client_address metrics_address"),
     (Other, "architecture bootloader image_format format mode platform engine storage transfer"),
     (Other, "extensions kernel_args meta options names file_name artifact_id proxy_command"),
     // Formats that only one parser reads, and whose variants are in the tests of that parser.

@@ -3,6 +3,7 @@
 
 mod kinds;
 mod places;
+mod unknown;
 
 use kinds::Kind;
 use model::Diagnostics;

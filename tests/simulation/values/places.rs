@@ -27,7 +27,7 @@ pub(super) struct Place {
 }
 
 /// What a block or an object needs besides the argument. `null` stands for an unknown value.
-fn required(name: &str) -> Json {
+pub(super) fn required(name: &str) -> Json {
     let nodes = json!({ "1": { "host": "192.0.2.10" } });
     match name {
         "etcd_cluster" => json!({ "name": "k8s", "nodes": nodes, "issuer": required("issuer") }),

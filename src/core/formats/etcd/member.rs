@@ -97,19 +97,25 @@ pub struct LocalConnection {
     pub server_name: String,
 }
 
+/// The URL at which a member serves clients on its own host. The provider writes it last, or writes
+/// a wildcard that includes it.
+pub fn local_endpoint(options: &Configuration<'_>) -> Option<String> {
+    let url = options.get("listen-client-urls")?.split(',').next_back()?;
+    Some(url.replace("//0.0.0.0:", "//127.0.0.1:").replace("//[::]:", "//[::1]:"))
+}
+
 /// Reads the connection settings from a configuration file that the provider wrote.
 pub fn placed(configuration: &str) -> Option<LocalConnection> {
     let options = Configuration::parse(configuration);
     let member = options.get("name")?.to_owned();
     let (cluster, _) = member.strip_prefix("etcd-")?.rsplit_once('-')?;
-    let urls = options.get("listen-client-urls")?;
     let certificate = options.client("cert-file")?;
     // With the HTTP gateway, only the peer port has the cluster's name and its plain roots.
     let peer_name = options.peer("allowed-hostname")?.trim_matches(['"', '[', ']']);
     let client_name = peer_name.replace(".peer.etcd.internal", ".client.etcd.internal");
     Some(LocalConnection {
         cluster: Name::parse(cluster).ok()?,
-        endpoint: urls.split(',').next_back()?.to_owned(),
+        endpoint: local_endpoint(&options)?,
         ca_path: options.roots()?.to_owned(),
         client_stem: format!("{}client", certificate.strip_suffix("server.crt")?),
         server_name: server_name(&client_name),

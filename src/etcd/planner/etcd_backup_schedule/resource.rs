@@ -22,7 +22,7 @@ use crate::{
         diagnosis::Diagnosis,
         finding::with_new_hosts,
         on_hosts::{Forecast, OnHosts, OnHostsExt as _},
-        volatile_facts,
+        unchecked, volatile_facts,
     },
     name::{Name, NodeKey},
     observation::{facts::HostFacts, observed::Observed},
@@ -82,7 +82,12 @@ impl OnHosts for Desired {
     }
 
     fn check(stage: Stage, view: &View) -> Diagnostics {
-        check(stage, view)
+        let mut diagnostics = check(stage, view);
+        if stage == Stage::PlanChange {
+            let checks = [(view.answers.as_ref(), "the new paths on the hosts")];
+            diagnostics.0.extend(unchecked::find(view, &checks));
+        }
+        diagnostics
     }
 
     fn forecast(view: &View) -> Forecast {

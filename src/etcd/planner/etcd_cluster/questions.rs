@@ -7,7 +7,9 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         copies::has_unmanaged_data,
-        preflight::{View, hosts::registration::Registered},
+        preflight::{
+            View, changes::client_address::starts_listening_on_all, hosts::registration::Registered,
+        },
         spec::trust::Trust,
     },
     lifecycle::check::Stage,
@@ -104,7 +106,11 @@ pub fn questions(stage: Stage, view: &View) -> Vec<Question> {
         (Question::Sizes, changes(|was, now| now.quota_bytes() < was.quota_bytes())),
         (
             Question::PortProbes,
-            changes(|was, now| was.ports() != now.ports() || !now.change.former_places.is_empty()),
+            changes(|was, now| {
+                was.ports() != now.ports()
+                    || !now.change.former_places.is_empty()
+                    || starts_listening_on_all(was, now)
+            }),
         ),
         (Question::Disks, changes(|was, now| was.disks != now.disks)),
         (
@@ -125,7 +131,29 @@ fn has_old_data(view: &View) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_cluster::fixture::{desired, observed};
+    use crate::{
+        etcd_cluster::{
+            fixture::{desired, observed},
+            preflight,
+        },
+        lifecycle::on_hosts::OnHosts as _,
+    };
+
+    #[test]
+    fn a_plan_names_the_checks_whose_questions_got_no_answer() {
+        let before = desired(3);
+        let warnings = |port_probes: Observed| {
+            let configured = before.with(|next| next.client_port = 2479).with_previous(&before);
+            let answers = Answers { port_probes: Some(port_probes), ..Answers::default() };
+            let view = View::of(configured, observed(&before));
+            let view = View { before: Some(before.clone()), answers, ..view };
+            let found = preflight::check(Stage::PlanChange, &view).0;
+            found.into_iter().map(|found| found.cause).collect::<String>()
+        };
+        let skipped = "could not check whether the new ports and addresses can be used";
+        assert!(warnings(Observed::default()).contains(skipped));
+        assert!(!warnings(observed(&before)).contains(skipped));
+    }
 
     #[test]
     fn a_plan_asks_only_about_what_changes() {

@@ -7,7 +7,7 @@ use formats::endpoint::Endpoint;
 use super::{member::UnmanagedMember, tool::Tool};
 use crate::{
     config::{address, common::Common, node::NodeConfig},
-    etcd_cluster::{Config, other_route},
+    etcd_cluster::{Config, other_route, peer_url},
     host::debian_package,
     name::{Name, NodeKey},
     observation::facts::{EtcdFact, MemberFact},
@@ -122,12 +122,9 @@ impl UnmanagedCluster<'_> {
                 "it runs etcd {running}, but this provider supports {known}. {route}"
             )));
         };
-        let nodes = self
-            .nodes()
-            .ok_or_else(|| refusal(&format!("its peer connections do not use TLS. {route}")))?;
-        let port = |option, default| {
-            Some(host_and_port(first.url(option)?)?.1).filter(|port| *port != default)
-        };
+        let peer_urls = self.peer_urls().map_err(|reason| refusal(&reason))?;
+        let nodes = self.nodes(&peer_urls);
+        let client_url = first.url("advertise-client-urls").and_then(host_and_port);
         let metrics =
             first.options.get("listen-metrics-urls").into_iter().flat_map(|urls| urls.split(','));
         let metrics: Vec<_> = metrics.filter_map(host_and_port).collect();
@@ -137,8 +134,8 @@ impl UnmanagedCluster<'_> {
         Ok(Config {
             common: Common { name: name.into(), nodes: nodes.into(), ..Common::default() },
             version: version.to_string().into(),
-            client_port: port("advertise-client-urls", 2379).into(),
-            peer_port: port("initial-advertise-peer-urls", 2380).into(),
+            client_port: client_url.map(|(_, port)| port).filter(|port| *port != 2379).into(),
+            peer_port: Some(peer_urls[0].1).filter(|port| *port != 2380).into(),
             metrics_port: metrics.first().map(|(_, port)| *port).into(),
             metrics_address: is_public.then_some("node").into(),
             options: configured(first.options.clone(), &version),
@@ -152,20 +149,41 @@ impl UnmanagedCluster<'_> {
     /// Debian's package.
     fn data_dir(&self) -> Option<String> {
         let members = || self.members.iter().map(|(_, member, _)| member);
-        members()
-            .find(|member| member.tool == Tool::Debian || debian_package::is_on(&member.host))?;
-        let safe = members()
-            .map(|member| debian_package::safe_data_dir(&member.host, member.data_directory()?));
+        members().find(|member| {
+            member.tool == Tool::Debian || debian_package::is_on(&member.host_facts)
+        })?;
+        let safe = members().map(|member| {
+            debian_package::safe_data_dir(&member.host_facts, member.data_directory()?)
+        });
         safe.reduce(|one, other| one.filter(|one| Some(one) == other.as_ref()))?
+    }
+
+    /// The host and port of each member's URL in the member list, or why one cannot be used.
+    fn peer_urls(&self) -> Result<Vec<(&str, i64)>, String> {
+        let urls = self.members.iter().map(|(host, member, status)| {
+            let options = &member.options;
+            if let Some(url) = peer_url::working(options, status).and_then(host_and_port) {
+                return Ok(url);
+            }
+            let Some(right) = peer_url::suggestion(options) else {
+                return Err(format!(
+                    "its peer connections do not use TLS. {}",
+                    other_route(options)
+                ));
+            };
+            let (why, hint) = peer_url::correction(options, status, &right);
+            Err(format!("on {host}, {why}. {hint}"))
+        });
+        urls.collect()
     }
 
     /// Uses the node keys in the unit names, so that the units keep their names. Otherwise the
     /// nodes are numbered.
-    fn nodes(&self) -> Option<BTreeMap<String, NodeConfig>> {
+    fn nodes(&self, peer_urls: &[(&str, i64)]) -> BTreeMap<String, NodeConfig> {
         let mut named = BTreeMap::new();
         let mut numbered = BTreeMap::new();
         for (index, (host, unmanaged, _)) in self.members.iter().enumerate() {
-            let (advertise, _) = host_and_port(unmanaged.url("initial-advertise-peer-urls")?)?;
+            let (advertise, _) = peer_urls[index];
             let listens = unmanaged
                 .url("listen-peer-urls")
                 .and_then(host_and_port)
@@ -183,7 +201,7 @@ impl UnmanagedCluster<'_> {
             named.extend(names_in_unit(unmanaged).map(|(_, key)| (key.to_owned(), node.clone())));
             numbered.insert((index + 1).to_string(), node);
         }
-        Some(if named.len() == numbered.len() { named } else { numbered })
+        if named.len() == numbered.len() { named } else { numbered }
     }
 }
 
@@ -252,5 +270,22 @@ mod tests {
         let old = [1, 2, 3].map(|id| member(7, id, "3.4.23"));
         let reason = clusters(&old)[0].config().expect_err("an unsupported version");
         assert!(reason.contains("it runs etcd 3.4.23"), "{reason}");
+    }
+
+    #[test]
+    fn the_member_list_is_used_instead_of_the_bootstrap_options() {
+        let mut found = [1, 2, 3].map(|id| member(7, id, "3.5.21"));
+        let expected = clusters(&found)[0].config();
+        found[0].1.options.remove("initial-advertise-peer-urls");
+        let mut set = |name: &str, url: &str| found[1].1.options.insert(name.into(), url.into());
+        set("initial-advertise-peer-urls", "http://10.9.9.9:2380");
+        set("advertise-client-urls", "https://e2.example:2379");
+        assert_eq!(clusters(&found)[0].config(), expected);
+
+        let status = found[1].1.status.as_mut().expect("a response");
+        status.members[1].peer_urls = vec!["http://e2.example:2480".to_owned()];
+        let reason = clusters(&found)[0].config().expect_err("a URL that cannot work");
+        let command = "`etcdctl member update 2 --peer-urls=https://10.0.1.2:2480`";
+        assert!(reason.contains(command) && !reason.contains("not use TLS"), "{reason}");
     }
 }

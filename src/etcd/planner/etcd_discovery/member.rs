@@ -35,7 +35,7 @@ pub struct UnmanagedMember {
     /// What its peer URL reported, if its client URL could not be queried.
     pub peer_status: Option<EtcdFact>,
     /// The file system of its data and the presence of Debian's package, if they were observed.
-    pub host: HostFacts,
+    pub host_facts: HostFacts,
 }
 
 impl UnmanagedMember {
@@ -64,7 +64,7 @@ impl UnmanagedMember {
             is_stopped: false,
             status: None,
             peer_status: None,
-            host: HostFacts::default(),
+            host_facts: HostFacts::default(),
             options,
         }
     }
@@ -94,7 +94,7 @@ impl UnmanagedMember {
     /// clients have another CA.
     pub fn peer_access(&self) -> Option<[&str; 3]> {
         Some([
-            self.url("initial-advertise-peer-urls")?,
+            self.url("initial-advertise-peer-urls").or_else(|| self.url("listen-peer-urls"))?,
             self.options.get("peer-cert-file")?,
             self.options.get("peer-key-file")?,
         ])

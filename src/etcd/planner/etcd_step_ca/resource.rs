@@ -130,9 +130,14 @@ impl OnHosts for Desired {
         let observed = assumed_facts(view);
         let (mut steps, _) = plan(&view.desired, &observed);
         // Keys that could not be observed are not missing.
-        let (_, blocked) = plan(&view.desired, &view.observed);
-        // The copies are planned only once their source has the keys.
+        let (_, mut blocked) = plan(&view.desired, &view.observed);
         let from = &view.desired.active;
+        let is_new = view.before.iter().any(|before| view.desired.joining(before).contains(from));
+        if is_new && view.observed.host(from).is_none() {
+            // The plan has its own warning about a new host that it cannot check yet.
+            blocked.clear();
+        }
+        // The copies are planned only once their source has the keys.
         if steps.contains(&Step::RestoreKeys { node: from.clone() }) {
             let standbys = view.desired.nodes.keys();
             let standbys = standbys.filter(|key| *key != from && observed.host(key).is_some());
@@ -236,8 +241,7 @@ mod tests {
         let node = moved.nodes.get_mut(&before.active).expect("the active node");
         (node.host, node.address) = ("10.0.2.10".to_owned(), [10, 0, 2, 10].into());
         let view = View { before: Some(before), ..View::of(moved, lost()) };
-        let blocked = Desired::forecast(&view).blocked.concat();
-        assert!(blocked.starts_with("node 1 (10.0.2.10) is unreachable"), "{blocked}");
+        assert_eq!(Desired::forecast(&view).blocked, [""; 0]);
     }
 
     #[test]

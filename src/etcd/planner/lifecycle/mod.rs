@@ -20,4 +20,5 @@ pub mod read_only;
 pub mod state_age;
 pub(crate) mod step;
 pub mod timer_helper;
+pub mod unchecked;
 pub(crate) mod volatile_facts;

@@ -109,6 +109,18 @@ pub(super) fn step(prior: &Common, configured: &Common, has_drift: bool) -> Opti
     })
 }
 
+/// The warning about hosts on which the apply has admitted a user that does not exist.
+pub fn missing_user(user: &str, hosts: &[&str]) -> Option<Diagnostic> {
+    (!hosts.is_empty()).then(|| {
+        let summary = format!("The user {user} does not exist on {}", hosts.join(", "));
+        let detail = "Until it does, plans and `status` with the read-only login report this \
+                      resource as unknown.";
+        let hint = "Create the user there, as in step 1 of the guide \"Plan without root\". No \
+                    further apply is needed.";
+        Diagnostic::warning(summary, detail).with_hint(hint).at(Common::READ_ONLY_USER)
+    })
+}
+
 /// The problem that replaces all others of a resource if a reachable host has not reported that
 /// resource. Partial facts would make that host look dead.
 pub fn unknown<'a>(

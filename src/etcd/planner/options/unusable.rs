@@ -1,6 +1,6 @@
 //! Well-formed option values with which a member would fail to start or be unusable.
 
-use model::Diagnostics;
+use model::{Diagnostic, Diagnostics};
 use semver::Version;
 
 use super::{Options, Source, config::OptionsConfig, find, token::Token};
@@ -27,13 +27,11 @@ impl Options {
         }
     }
 
-    /// Refuses TLS versions and cipher suites with which members cannot start or clients cannot
-    /// connect.
+    /// Refuses TLS versions and cipher suites with which members cannot start.
     fn check_tls(&self, refuse: &mut impl FnMut(&str, &str, String)) {
         let suites = self.get("cipher-suites");
         let needs_tls_1_3 = self.get("tls-min-version").contains("TLS1.3");
-        let excludes_tls_1_3 = self.get("tls-max-version").contains("TLS1.2");
-        if needs_tls_1_3 && excludes_tls_1_3 {
+        if needs_tls_1_3 && self.excludes_tls_1_3() {
             refuse(
                 "tls-min-version",
                 "Members cannot start with these TLS versions",
@@ -48,24 +46,43 @@ impl Options {
                  cipher-suites if tls-min-version is TLS1.3. Remove cipher-suites."
                     .to_owned(),
             );
-        } else if !suites.is_empty() {
-            let starts = suites.contains("_WITH_AES_128_GCM_SHA256");
-            // The helper offers no suite with CBC, and HTTP/2 forbids them.
-            let is_usable = |suite: &str| suite.contains("_ECDSA_") && !suite.contains("_CBC_");
-            if !starts {
-                let detail = format!(
-                    "HTTP/2 requires a TLS 1.2 suite with AES-128-GCM, and etcd does not start \
-                     without one. Add {NEEDED_SUITE}."
-                );
-                refuse("cipher-suites", "Members cannot start with these cipher suites", detail);
-            } else if excludes_tls_1_3 && !suites.split(',').any(is_usable) {
-                let detail = format!(
-                    "The members have ECDSA keys, these suites use RSA or CBC, and \
-                     tls-max-version excludes TLS 1.3. Add {NEEDED_SUITE}."
-                );
-                refuse("cipher-suites", "Clients cannot connect with these cipher suites", detail);
-            }
+        } else if !suites.is_empty() && !suites.contains("_WITH_AES_128_GCM_SHA256") {
+            let detail = format!(
+                "HTTP/2 requires a TLS 1.2 suite with AES-128-GCM, and etcd does not start without \
+                 one. Add {NEEDED_SUITE}."
+            );
+            refuse("cipher-suites", "Members cannot start with these cipher suites", detail);
         }
+    }
+
+    /// Whether members speak only TLS 1.2.
+    pub(crate) fn excludes_tls_1_3(&self) -> bool {
+        self.get("tls-max-version").contains("TLS1.2")
+    }
+
+    /// The error for a list of cipher suites of which none works with the provider's ECDSA keys.
+    pub(crate) fn check_ecdsa_suites(&self) -> Option<Diagnostic> {
+        let suites = self.get("cipher-suites").replace(['[', ']', ' '], "");
+        let is_usable = |suite: &str| suite.contains("_ECDSA_") && !suite.contains("_CBC_");
+        if suites.is_empty() || suites.split(',').any(is_usable) {
+            return None;
+        }
+        let (summary, effect) = if self.excludes_tls_1_3() {
+            ("Clients cannot connect with these cipher suites", "tls-max-version excludes TLS 1.3")
+        } else {
+            (
+                "TLS 1.2 clients cannot connect with these cipher suites",
+                "some clients lack TLS 1.3, such as etcd's Go client from 3.5.0 to 3.5.7",
+            )
+        };
+        let detail = format!(
+            "The certificates that this provider issues have ECDSA keys, these suites use RSA or \
+             CBC, and {effect}."
+        );
+        let hint =
+            format!("In extra_options, write:\n  \"cipher-suites\" = \"{suites},{NEEDED_SUITE}\"");
+        let place = OptionsConfig::EXTRA_OPTIONS.key("cipher-suites");
+        Some(Diagnostic::error(summary, detail).with_hint(hint).at(place))
     }
 
     /// Reports each unusable value at its key in `extra_options`.

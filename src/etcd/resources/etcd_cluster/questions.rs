@@ -11,7 +11,7 @@ use planner::{
         Answers, ClusterState, Config, Desired, Observed, Question, Registered, View, leftovers,
         names, questions,
     },
-    lifecycle::{check::Stage, on_hosts::OnHostsExt as _},
+    lifecycle::{check::Stage, on_hosts::OnHostsExt as _, unchecked},
     name::NodeKey,
     observation::facts::Fact,
 };
@@ -112,7 +112,7 @@ async fn find_registration(
 ) -> Option<Registered> {
     let desired = &target.desired;
     if target.ca.context().logins.is_read_only() {
-        // The apply asks with the full login.
+        diagnostics.push(unchecked::warning(desired, &["the cluster's registration at its CA"]));
         return None;
     }
     let mut entries = certify::registered(&target.ca, desired).await.unwrap_or_else(|why| {

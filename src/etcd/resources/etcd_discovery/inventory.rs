@@ -155,7 +155,8 @@ impl Inventory {
                     if member.status.as_ref().is_some_and(|status| !status.reachable) {
                         member.peer_status = query_peer_url(access, target, &member).await;
                     }
-                    member.host = observe_disks(access, target, &member).await.unwrap_or_default();
+                    member.host_facts =
+                        observe_disks(access, target, &member).await.unwrap_or_default();
                     (host.clone(), member)
                 });
             }

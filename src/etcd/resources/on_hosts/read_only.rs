@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use futures::future::join_all;
-use model::{Diagnostics, Severity};
+use host::proto::ObserveRequest;
+use model::{Diagnostic, Diagnostics, Severity};
 use planner::{
     host::rendered_file::RenderedFile,
     lifecycle::{
@@ -25,6 +26,7 @@ use crate::{
     context::Setup,
     remote::{
         facts::{Facts, with_records},
+        hosts::Hosts,
         requests::{ensure, ensure_request},
     },
 };
@@ -116,6 +118,22 @@ pub(super) async fn record<K: ResourceType>(
         // An error would taint the resource. The next plan has the step.
         diagnostics.set_severity(Severity::Warning);
     }
+    if !has_failed && let Some(user) = now.known() {
+        diagnostics.0.extend(check_user(hosts, &observed, user).await);
+    }
     outcome.private = observed.store();
     outcome.diagnostics.extend(diagnostics);
+}
+
+/// Warns about the reachable hosts that lack `user`.
+async fn check_user(hosts: &Hosts, observed: &Observed, user: &str) -> Option<Diagnostic> {
+    let reachable = hosts.keys().filter(|key| observed.host(key).is_some());
+    let lookups = reachable.map(|key| async move {
+        let request = ObserveRequest { users: vec![user.to_owned()], ..ObserveRequest::default() };
+        let response = hosts.observe(key, request).await.ok()?;
+        let is_missing = response.users.iter().any(|found| !found.present);
+        is_missing.then_some(hosts.target(key).host.as_str())
+    });
+    let lacking: Vec<&str> = join_all(lookups).await.into_iter().flatten().collect();
+    read_only::missing_user(user, &lacking)
 }

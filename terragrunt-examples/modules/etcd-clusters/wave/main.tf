@@ -91,6 +91,7 @@ module "cluster" {
   client_port               = lookup(each.value, "client_port", null)
   peer_port                 = lookup(each.value, "peer_port", null)
   metrics_port              = lookup(each.value, "metrics_port", null)
+  client_address            = lookup(each.value, "client_address", null)
   metrics_address           = lookup(each.value, "metrics_address", null)
   http_gateway              = lookup(each.value, "http_gateway", null)
   password_only_clients     = lookup(each.value, "password_only_clients", null)

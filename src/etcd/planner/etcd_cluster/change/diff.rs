@@ -44,6 +44,7 @@ fn forces_convergence(before: &Desired, desired: &Desired) -> bool {
     desired.trust == Trust::PreviousTool
         && (before.options != desired.options
             || before.version != desired.version
+            || before.client_address != desired.client_address
             || before.metrics_port != desired.metrics_port
             || before.metrics_address != desired.metrics_address
             || before.defragmentation_hour != desired.defragmentation_hour)

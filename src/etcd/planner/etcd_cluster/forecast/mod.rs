@@ -8,16 +8,16 @@ use model::{Diagnostic, Severity};
 
 use crate::{
     etcd_cluster::{
-        blocker::sentences,
+        blocker::{Blocker, sentences},
         change::Desired,
         forecast::stages::StageWalks,
         phases::transitions::move_nodes,
-        preflight::hosts::unapplied::not_applied,
+        preflight::hosts::unapplied::not_applied_except,
         spec::config::Config,
         state::{cluster::ClusterState, hosts::root_certificate::reissued},
         step::Step,
     },
-    lifecycle::on_hosts::{Forecast, View},
+    lifecycle::on_hosts::{Forecast, OnHostsExt as _, View},
 };
 
 pub(crate) fn forecast(view: &View<Desired>) -> Forecast {
@@ -29,7 +29,7 @@ pub(crate) fn forecast(view: &View<Desired>) -> Forecast {
     }
     let mut announced = Vec::new();
     for update in &move_nodes::views(view) {
-        let stages = StageWalks::of(update);
+        let mut stages = StageWalks::of(update);
         // Each update is forecast without the earlier ones. After one that replaces a member, the
         // checks would still count that member as down.
         let has_joined = announced.iter().any(|step| matches!(step, Step::AddLearner { .. }));
@@ -45,14 +45,28 @@ pub(crate) fn forecast(view: &View<Desired>) -> Forecast {
         }
         forecast.steps.extend(stages.lines);
         announced.extend(stages.steps);
+        // The plan has its own warning about a new host that it cannot check yet.
+        stages.blocked.retain(|blocker| !is_about_new_host(view, blocker));
         forecast.blocked.extend(sentences(&stages.blocked));
         if let Some(before) = before {
-            forecast
-                .blocked
-                .extend(not_applied(before, &ClusterState::new(&update.desired, &update.observed)));
+            let state = ClusterState::new(&update.desired, &update.observed);
+            let joining = view.desired.joining(before);
+            forecast.blocked.extend(not_applied_except(before, &state, &joining));
         }
     }
     forecast.consent = announced.iter().filter_map(Step::grant).collect();
     checks::warn(view, &announced, &mut forecast.diagnostics);
     forecast
+}
+
+/// Whether a blocker only says that a host which the change adds has not been observed.
+fn is_about_new_host(view: &View<Desired>, blocker: &Blocker) -> bool {
+    let (Blocker::Unreachable { node, .. }
+    | Blocker::NotObserved { node }
+    | Blocker::RemovalAwaitsJoin { successor: node, .. }) = blocker
+    else {
+        return false;
+    };
+    let is_new = |before| view.desired.joining(before).contains(&node.key);
+    view.observed.host(&node.key).is_none() && view.before.as_ref().is_some_and(is_new)
 }

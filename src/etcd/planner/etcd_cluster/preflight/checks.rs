@@ -16,6 +16,7 @@ use crate::{
             certificate_names,
             changes::{
                 ca_rotation::{has_unfinished_rotation, warn},
+                client_address,
                 combinations::refuse,
                 migration, readdress,
             },
@@ -41,7 +42,7 @@ use crate::{
         },
         takeover,
     },
-    lifecycle::{creation, leave, on_hosts, problems},
+    lifecycle::{creation, leave, on_hosts, problems, unchecked},
     observation::observed::Observed,
     options::attribute_of,
 };
@@ -62,6 +63,17 @@ pub(super) fn certificates_and_tokens(
     if let Some(access) = &view.answers.access {
         check_token_files(&ClusterState::new(&view.desired, access), diagnostics);
     }
+}
+
+pub(super) fn skipped(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
+    let answers = &view.answers;
+    let checks = [
+        (answers.port_probes.as_ref(), "whether the new ports and addresses can be used"),
+        (answers.access.as_ref(), "the members' user and the files that auth-token names"),
+        (answers.sizes.as_ref(), "whether the data still fits into the lower quota"),
+        (answers.disks.as_ref(), "the new data directories"),
+    ];
+    diagnostics.0.extend(unchecked::find(view, &checks));
 }
 
 pub(super) fn allowed_changes(
@@ -162,6 +174,7 @@ pub(super) fn new_addresses(view: &View, _: &ClusterState<'_>, diagnostics: &mut
     if let Some(before) = &view.before {
         let now = with_answers(view, view.answers.port_probes.as_ref());
         admit_readdressed(before, &now, diagnostics);
+        client_address::check_port(before, &now, diagnostics);
         readdress::refuse_duplicates(&now, diagnostics);
     }
 }

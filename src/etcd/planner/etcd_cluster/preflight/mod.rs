@@ -13,7 +13,7 @@ use model::Diagnostics;
 
 use self::{
     access::{announcement, password_only},
-    changes::{ca_rotation, migration, readdress},
+    changes::{ca_rotation, client_address, migration, readdress},
     hosts::{drained, older_copy, superseded},
     new_cluster::{leftovers, unsupported},
 };
@@ -50,7 +50,9 @@ const CHECKS: &[Row<Find>] = &[
     // Plan only: a plan that fails these checks is never applied.
     row(PLANS, unsupported::check_settings),
     row(PLANS, announcement::announce),
+    row(PLANS, client_address::announce),
     row(PLANS, checks::certificates_and_tokens),
+    row(&[Stage::PlanChange], checks::skipped),
     row(&[Stage::PlanChange], checks::allowed_changes),
     row(&[Stage::PlanChange], checks::lost_cluster),
     row(&[Stage::PlanCreation, Stage::Creation, Stage::PlanChange], checks::backup_to_restore),

@@ -184,11 +184,11 @@ fn line(text: &mut String, name: &str, value: &str) {
 }
 
 fn top_level_options(desired: &Desired, key: &NodeKey, node: &Node) -> Vec<(String, String)> {
-    let loopback = address::loopback(node.address).to_string();
     let own = node.address.to_string();
     // The helper uses the last URL that a member listens on.
     let mut listened: Vec<String> = desired.plaintext_url_at(&own).into_iter().collect();
-    listened.extend([&own, &loopback].map(|host| address::https(host, desired.client_port)));
+    let addresses = desired.client_address.of(node).into_iter();
+    listened.extend(addresses.map(|host| address::https(&host.to_string(), desired.client_port)));
     let mut advertised = vec![desired.client_url(node)];
     advertised.extend(desired.plaintext_url_at(&node.advertise));
     let mut options = vec![

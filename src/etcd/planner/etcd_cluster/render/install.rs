@@ -15,7 +15,7 @@ use crate::{
             revocation::{self, revocation_timer},
             running::running_config,
         },
-        spec::trust,
+        spec::{client_address::ClientAddress, trust},
         state::{
             cluster::ClusterState, inputs::origin::Origin,
             network::peer_urls::must_start_at_old_address,
@@ -113,7 +113,9 @@ pub fn written(desired: &Desired, key: &NodeKey, phase: InitialState) -> Vec<Ite
     });
     // The proxy is removed first, because only the member's unit shows that there is a proxy.
     let proxy = Item::Absent(unit_path(&names::proxy_unit(&desired.name, key)));
-    let items = [proxy].into_iter().chain(gateway::prerequisites(desired, key));
+    // Before 0.7.0, the helper that timers run finds no local endpoint in a wildcard.
+    let helper = (desired.client_address == ClientAddress::All).then_some(Item::TimerHelper);
+    let items = helper.into_iter().chain([proxy]).chain(gateway::prerequisites(desired, key));
     let items = items.chain(files.map(Item::File)).chain(configured);
     let unwanted = defragmentation::unwanted(desired)
         .into_iter()

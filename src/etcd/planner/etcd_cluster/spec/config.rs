@@ -104,6 +104,13 @@ pub struct Config {
     /// configure clients with both the old and the new endpoints first. Default: `2379`.
     #[tf(optional)]
     pub client_port: Attr<i64>,
+    /// Addresses on which `client_port` listens: `node` (loopback and the node's address) or `all`
+    /// (every IPv4 and IPv6 address of the host), for [a floating address or a second
+    /// network](../guides/clients.md#one-address-for-all-members). It does not change `endpoints`
+    /// or any certificate, so add such addresses to `server_sans`. Changing it triggers a rolling
+    /// restart. Default: `node`.
+    #[tf(optional)]
+    pub client_address: Attr<String>,
     /// Port on which every member serves its peers. Changing it moves the members one at a time.
     /// Default: `2380`.
     #[tf(optional)]
@@ -267,7 +274,10 @@ impl Config {
     pub fn unknown(&self) -> Vec<AttributeName> {
         let mut names = self.unknown_inputs();
         let mut issuer = self.issuer.clone();
-        if let Some(issuer) = issuer.known_mut() {
+        // The fingerprint of a CA that the same apply creates changes no step.
+        if let Some(issuer) = issuer.known_mut()
+            && !issuer.nodes.known().is_some_and(Vec::is_empty)
+        {
             issuer.root_fingerprint = Attr::Null;
         }
         if !issuer.is_wholly_known() {

@@ -3,6 +3,7 @@
 pub(crate) mod access;
 pub(crate) mod adoption;
 pub(crate) mod checksums;
+pub(crate) mod client_address;
 pub(crate) mod config;
 mod defaults;
 pub(crate) mod directories;
@@ -27,6 +28,7 @@ use crate::{
         names,
         spec::{
             adoption::Adoption,
+            client_address::ClientAddress,
             config::Config,
             directories::Directories,
             disks::{Disks, Paths},
@@ -66,6 +68,8 @@ pub struct Spec {
     pub nodes: BTreeMap<NodeKey, Node>,
     /// Client port on every node.
     pub client_port: u16,
+    /// The addresses that the client port listens on.
+    pub client_address: ClientAddress,
     /// Peer port on every node.
     pub peer_port: u16,
     /// Metrics port, if metrics are enabled.

@@ -4,7 +4,7 @@ use formats::{
     etcd::quorum::Quorum,
     pki::role::{is_scope, may_have},
 };
-use model::{AttributeName, Diagnostics, Path};
+use model::{AttributeName, Diagnostics, Model as _, Path};
 use semver::Version;
 
 use crate::{
@@ -14,6 +14,7 @@ use crate::{
         spec::{
             Spec,
             adoption::Adoption,
+            client_address::ClientAddress,
             config::Config,
             directories::Directories,
             disks::Disks,
@@ -33,7 +34,7 @@ use crate::{
 
 impl Spec {
     /// Validates a configuration. Collects diagnostics in `diagnostics`, and returns `None` if
-    /// there is an error.
+    /// there is an error or an unknown value.
     pub(crate) fn read(
         config: &Config,
         issuer: Issuer,
@@ -42,7 +43,12 @@ impl Spec {
         diagnostics: &mut Diagnostics,
     ) -> Option<Self> {
         let name = read_name(&config.common.name.or_default(), diagnostics);
-        let version = read_version(config.version.as_deref(), diagnostics);
+        let version = if config.version.is_unknown() {
+            // It has every option.
+            Some(version::latest_version())
+        } else {
+            read_version(config.version.as_deref(), diagnostics)
+        };
         if config.common.nodes.is_empty() {
             diagnostics.error(
                 Common::NODES,
@@ -58,6 +64,7 @@ impl Spec {
         }
         check_member_count(config.common.nodes.len(), diagnostics);
         let client_port = port(Config::CLIENT_PORT, config.client_port.cloned(), 2379, diagnostics);
+        let client_address = ClientAddress::read(config.client_address.as_deref(), diagnostics);
         let peer_port = port(Config::PEER_PORT, config.peer_port.cloned(), 2380, diagnostics);
         let metrics_port = config
             .metrics_port
@@ -89,7 +96,7 @@ impl Spec {
         let user = config.user.cloned().unwrap_or_else(|| names::GROUP.to_owned());
         check_user(&user, diagnostics);
         trusted_roots.check(&issuer, diagnostics);
-        if diagnostics.has_errors() {
+        if diagnostics.has_errors() || !config.unknown_inputs().is_empty() {
             return None;
         }
         Some(Self {
@@ -98,6 +105,7 @@ impl Spec {
             version: version?,
             nodes,
             client_port: client_port?,
+            client_address,
             peer_port: peer_port?,
             metrics_port,
             metrics_address,
@@ -311,7 +319,9 @@ fn check_distinct_ports(config: &Config, ports: [Option<u16>; 4], diagnostics: &
     ];
     for (index, ((name, written), port)) in named.iter().zip(ports).enumerate() {
         let mut earlier = named.iter().zip(ports).take(index);
-        let duplicate = earlier.find(|(_, other)| port.is_some() && *other == port);
+        let duplicate = earlier.find(|((_, other_written), other)| {
+            *other == port && !written.is_unknown() && !other_written.is_unknown()
+        });
         if let Some(((other, _), _)) = duplicate
             && let Some(port) = port
         {
@@ -386,7 +396,8 @@ fn read_migration(config: &Config, diagnostics: &mut Diagnostics) -> Migration {
             .cloned()
             .and_then(|number| port(Config::PLAINTEXT_CLIENT_PORT, Some(number), 0, diagnostics)),
     };
-    let is_unfinished = migration.joins() && !migration.are_clients_moved;
+    let is_unfinished =
+        migration.joins() && !migration.are_clients_moved && !config.clients_moved.is_unknown();
     // The HTTP gateway and scheduled defragmentation depend on the names in certificates, which
     // such members do not check.
     let checks_no_names = migration.accepts_whole_ca();

@@ -11,6 +11,7 @@ use crate::{
         names,
         spec::{
             ClientNames,
+            client_address::ClientAddress,
             config::Config,
             trust::{self, Trust},
         },
@@ -27,13 +28,15 @@ use crate::{
         takeover::{
             credentials::{self, access_refusal, options_of_origin},
             dependents,
-            find::BY_JOINING,
+            find::{BY_JOINING, KEEP_URLS},
             losses::{self, Losses},
+            peer_url,
             report::report,
             server_names, unconverged,
             upkeep::stale_copies,
         },
     },
+    host::drop_in,
     lifecycle::{machine_change::MachineChange, on_hosts::View},
     name::NodeKey,
     observation::facts::{EtcdFact, HostFacts},
@@ -82,6 +85,7 @@ pub(crate) fn check(_: &View<Desired>, state: &ClusterState<'_>, diagnostics: &m
             Ok(origin) => path_conflict(desired, key, host)
                 .or_else(|| unit_conflict(desired, key, host, &origin))
                 .or_else(|| obstacle(desired, host, &origin))
+                .or_else(|| other_peer_url(desired, key, host, &origin))
                 .or_else(|| other_file_system(desired, key, host, &origin)),
             Err(Diagnostic { cause: why, hint, .. }) => Some((why, hint)),
         };
@@ -153,7 +157,8 @@ pub(crate) fn check_change(
         let awaits_copies = state.member(key).is_none() && !stale_copies(state, key).is_empty();
         let mut refusal = refusal.or_else(|| unit_conflict(desired, key, host, &origin));
         if refusal.is_none() && !awaits_copies {
-            refusal = obstacle(desired, host, &origin);
+            refusal = obstacle(desired, host, &origin)
+                .or_else(|| other_peer_url(desired, key, host, &origin));
         }
         if let Some((why, hint)) = refusal {
             report_refusal(desired, key, &why, &hint, diagnostics);
@@ -170,6 +175,10 @@ fn check_side_effects(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
         let key = member.key;
         let unit = &member.origin.unit;
         port_conflict::refuse_enabled(state, key, Some(unit), diagnostics);
+        // For a member that is adopted already, the check of the change has newer facts.
+        if state.desired.client_address == ClientAddress::All && state.manifest(key).is_none() {
+            port_conflict::refuse_listening(state, key, Some(unit), diagnostics);
+        }
         if let Some(process) = member.process {
             dependents::refuse(state.desired, key, process, diagnostics);
         }
@@ -195,6 +204,36 @@ fn path_conflict(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<(
         "Choose another cluster name or node key, or move the file aside if nothing uses it."
             .to_owned(),
     ))
+}
+
+/// Detects a member whose entry in the member list lacks the node's peer URL.
+fn other_peer_url(
+    desired: &Desired,
+    key: &NodeKey,
+    host: &HostFacts,
+    origin: &Origin,
+) -> Option<(String, String)> {
+    let url = desired.peer_url(&desired.nodes[key]);
+    let etcd = host.etcd.as_ref()?;
+    let listed = etcd.own_peer_urls();
+    if listed.is_empty() || listed.contains(&url) {
+        return None;
+    }
+    let options = options_of_origin(origin, host)?;
+    let can_work = peer_url::can_work(&options, etcd, &url);
+    let Some(listed) = peer_url::working(&options, etcd) else {
+        let right = if can_work { url } else { peer_url::suggestion(&options)? };
+        return Some(peer_url::correction(&options, etcd, &right));
+    };
+    let mut hint = KEEP_URLS.to_owned();
+    if can_work {
+        let id = etcd.member_id;
+        hint = format!(
+            "{hint} If the list is outdated, run `etcdctl member update {id:x} --peer-urls={url}` \
+             instead."
+        );
+    }
+    Some((format!("the member list has the peer URL {listed}, but the node has {url}"), hint))
 }
 
 /// Detects data that cannot be renamed into the member's new directory.
@@ -243,7 +282,7 @@ fn unit_conflict(
     origin: &Origin,
 ) -> Option<(String, String)> {
     let unit = host.units.get(&names::unit(&desired.name, key));
-    if let Some(drop_in) = unit.and_then(|unit| unit.drop_ins.first()) {
+    if let Some(drop_in) = unit.map(drop_in::own).unwrap_or_default().first() {
         let hint = format!("Remove {drop_in}, and plan again.");
         return Some((
             format!(

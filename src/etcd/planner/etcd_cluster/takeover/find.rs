@@ -11,7 +11,10 @@ use crate::{
         change::Desired,
         refusal::BY_SNAPSHOT,
         state::inputs::origin::{Origin, Pair},
-        takeover::options::{Values, is_enabled, options_of, read_options, urls},
+        takeover::{
+            options::{Values, is_enabled, options_of, read_options, urls},
+            peer_url::{self, BOOTSTRAP_URLS},
+        },
     },
     name::NodeKey,
     observation::facts::{HostFacts, Process},
@@ -22,11 +25,15 @@ pub(crate) const BY_JOINING: &str = "Replace its members without downtime instea
                                      etcd_cluster with join_endpoints and without take_over. See \
                                      the guide \"Migrate a cluster by joining it\".";
 
+/// The hint for a node that differs from its member.
+pub(super) const KEEP_URLS: &str = "A takeover keeps the member's URLs. Set peer_port and the \
+                                    node's address or advertise to match them.";
+
 /// The hint for a member whose TLS settings rule out a takeover in place. Some rule out a join too.
 pub(crate) fn other_route(options: &Values) -> String {
     let has = |option, scheme| urls(options, option).any(|url| has_scheme(url, scheme));
     let clients = "advertise-client-urls";
-    let can_join = if has(PEER_URLS, "https") {
+    let can_join = if peer_url::uses_tls(options) {
         let is_generated = |side| {
             is_enabled(options, &format!("{side}auto-tls"))
                 && !options.contains_key(&format!("{side}cert-file"))
@@ -44,8 +51,6 @@ pub(crate) fn other_route(options: &Values) -> String {
     )
 }
 
-const PEER_URLS: &str = "initial-advertise-peer-urls";
-
 /// etcd's default, which the Debian and RPM packages keep.
 const DEFAULT_PEER_URL: &str = "http://localhost:2380";
 
@@ -54,7 +59,8 @@ fn refuse<T>(why: impl Into<String>, hint: impl Into<String>) -> Result<T, Diagn
 }
 
 impl Origin {
-    /// Finds the member of a node on its host by its peer URL.
+    /// Finds the member of a node on its host by its peer URL, or else by its client URL: the
+    /// option with the peer URL may be absent or outdated (see [`peer_url`]).
     ///
     /// # Errors
     /// The member is not running there, or runs in a way that cannot be taken over.
@@ -63,9 +69,17 @@ impl Origin {
         let url = desired.peer_url(node);
         let processes = host.processes.as_deref().unwrap_or_default();
         let all: Vec<_> = processes.iter().map(|process| (process, options_of(process))).collect();
-        let has = |options: &Values, url: &str| urls(options, PEER_URLS).any(|other| other == url);
-        let mut found = all.iter().filter(|(_, options)| has(options, &url));
-        match (found.next(), found.next()) {
+        let client_url = desired.client_url(node);
+        let has_peer_url = |options: &Values| urls(options, BOOTSTRAP_URLS).any(|own| own == url);
+        let has_client_url = |options: &Values| {
+            peer_url::uses_tls(options)
+                && urls(options, "advertise-client-urls").any(|own| own == client_url)
+        };
+        let mut found: Vec<_> = all.iter().filter(|(_, options)| has_peer_url(options)).collect();
+        if found.is_empty() {
+            found.extend(all.iter().filter(|(_, options)| has_client_url(options)));
+        }
+        match (found.first(), found.get(1)) {
             (Some((process, options)), None) => Self::read(desired, node, process, options),
             (Some(_), Some(_)) => refuse(
                 format!("two etcd processes on the host have the peer URL {url}"),
@@ -148,6 +162,18 @@ impl Origin {
     }
 }
 
+/// The peer URLs that the options of a process suggest.
+fn shown_urls(options: &Values) -> Vec<String> {
+    let mut shown: Vec<&str> = urls(options, BOOTSTRAP_URLS).collect();
+    if shown.is_empty() {
+        shown = peer_url::listeners(options);
+    }
+    if shown.is_empty() {
+        shown.push(DEFAULT_PEER_URL);
+    }
+    shown.into_iter().map(str::to_owned).collect()
+}
+
 /// Explains why no process on a host has a peer URL.
 fn not_found(url: &str, processes: &[Process]) -> Diagnostic {
     let refusal = |why: String, hint: &str| Diagnostic::refusal(why, hint.to_owned());
@@ -155,20 +181,17 @@ fn not_found(url: &str, processes: &[Process]) -> Diagnostic {
     let mut unreadable = None;
     for process in processes {
         match read_options(process) {
-            Ok(options) if options.contains_key(PEER_URLS) => {
-                others.extend(urls(&options, PEER_URLS).map(str::to_owned));
-            }
-            Ok(_) => others.push(DEFAULT_PEER_URL.to_owned()),
+            Ok(options) => others.extend(shown_urls(&options)),
             Err(why) => unreadable = Some((process, why)),
         }
     }
     let plain_url = format!("http://{}", Endpoint::split(url).map_or("", |url| url.authority));
-    if others.contains(&plain_url) || (others == [DEFAULT_PEER_URL] && unreadable.is_none()) {
+    let is_only_one = processes.len() == 1 && unreadable.is_none();
+    let mut plaintext = processes.iter().map(options_of).filter(|own| !peer_url::uses_tls(own));
+    if let Some(options) = plaintext.find(|own| is_only_one || shown_urls(own).contains(&plain_url))
+    {
         let why =
             "the member uses peer connections without TLS, which this provider does not support";
-        let all = || processes.iter().map(options_of);
-        let own = all().find(|options| urls(options, PEER_URLS).any(|url| url == plain_url));
-        let options = own.or_else(|| all().next()).unwrap_or_default();
         return refusal(why.to_owned(), &other_route(&options));
     }
     if let Some((process, why)) = unreadable {
@@ -185,8 +208,7 @@ fn not_found(url: &str, processes: &[Process]) -> Diagnostic {
     };
     refusal(
         format!("no etcd process on the host has the peer URL {url} ({others})"),
-        "A takeover keeps the member's URLs. Set peer_port and the node's address or advertise to \
-         match them. If the member is down, start it.",
+        &format!("{KEEP_URLS} If the member is down, start it."),
     )
 }
 

@@ -6,6 +6,7 @@ use formats::endpoint::Endpoint;
 use model::Diagnostics;
 
 use crate::{
+    config::address,
     etcd_cluster::{
         change::Desired,
         render::files::effective,
@@ -63,7 +64,13 @@ pub(super) fn find(
         for url in urls(&before, option).filter(|url| !url.is_empty()) {
             let mut served = served_urls(url, host).into_iter();
             if let Some(lost) = served.find(|url| !kept.iter().any(|kept| covers(kept, url))) {
-                losses.insert(url.to_owned(), format!("the listener at {lost} ({option})"));
+                let everywhere = address::https("0.0.0.0", desired.client_port);
+                let remedy = if covers(&everywhere, &lost) {
+                    ". To keep it, set client_address = \"all\""
+                } else {
+                    ""
+                };
+                losses.insert(url.to_owned(), format!("the listener at {lost} ({option}){remedy}"));
             }
         }
     }

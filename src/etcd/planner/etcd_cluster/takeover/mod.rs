@@ -11,6 +11,7 @@ mod dependents;
 mod find;
 mod losses;
 mod options;
+pub(crate) mod peer_url;
 mod report;
 mod retirement;
 mod server_names;

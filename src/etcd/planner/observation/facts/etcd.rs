@@ -94,6 +94,12 @@ impl EtcdFact {
         })
     }
 
+    /// The peer URLs that the member list has for the member that responded.
+    pub(crate) fn own_peer_urls(&self) -> &[String] {
+        let own = self.members.iter().find(|member| member.id == self.member_id);
+        own.map_or(&[], |member| &member.peer_urls)
+    }
+
     /// Whether it reports that any member has raised this alarm.
     pub(crate) fn has_alarm(&self, alarm: &Alarm) -> bool {
         self.alarms.iter().any(|(_, raised)| raised == alarm)

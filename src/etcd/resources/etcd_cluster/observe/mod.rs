@@ -10,7 +10,6 @@ use host::proto::{
     RecordedCalls,
 };
 use planner::{
-    config::address,
     etcd_cluster::{
         ClusterState, Departure, Desired, Observed, Reach, Role, Trust, added, admitted,
         copies::are_needed, defragmentation_units, election_wait, kept_stem, names,
@@ -400,6 +399,7 @@ pub(super) fn access(paths: Vec<String>, user: &str) -> ObserveRequest {
 pub(super) fn ports_and_names(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     ObserveRequest {
         ports: desired.ports().into_iter().map(u32::from).collect(),
+        listeners: vec![listeners(desired, key)],
         names: desired.peer_names(key),
         firewall_address: desired.nodes[key].address.to_string(),
         ..ObserveRequest::default()
@@ -415,16 +415,14 @@ pub(super) fn data(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
 
 /// Where the member of a node listens for clients and peers.
 fn listeners(desired: &Desired, key: &NodeKey) -> ListenerQuery {
-    let own = desired.nodes[key].address;
-    let addresses = [
-        (own, desired.client_port),
-        (address::loopback(own), desired.client_port),
-        (own, desired.peer_port),
-    ];
+    let node = &desired.nodes[key];
+    let for_clients = desired.client_address.of(node).into_iter();
+    let for_clients = for_clients.map(|address| (address, desired.client_port));
+    let addresses = for_clients.chain([(node.address, desired.peer_port)]);
     ListenerQuery {
         owner: names::owner(&desired.name),
         unit: names::unit(&desired.name, key),
-        addresses: addresses.map(|address| SocketAddr::from(address).to_string()).into(),
+        addresses: addresses.map(|address| SocketAddr::from(address).to_string()).collect(),
     }
 }
 

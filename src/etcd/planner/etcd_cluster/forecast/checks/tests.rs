@@ -303,3 +303,22 @@ fn a_resumed_move_of_several_nodes_is_checked_at_its_next_join() {
     let error = "error: Cluster k8s: too many members are down to add node 2 (10.0.1.17)";
     assert!(found.iter().any(|line| line == error), "{found:?}");
 }
+
+#[test]
+fn a_new_host_that_cannot_be_checked_yet_does_not_block_the_change() {
+    let before = running(3, "3.5.21");
+    let blocked = |after: &Desired, lost: &[&str]| {
+        let fault = |facts: &mut Observed| lost.iter().for_each(|node| lose(facts, node));
+        crate::etcd_cluster::forecast::forecast(&view(&before, after.clone(), fault)).blocked
+    };
+    let added = running(4, "3.5.21");
+    let replaced = added.with(|next| drop(next.nodes.remove(&key("3"))));
+    let moved =
+        before.with(|next| drop(next.nodes.insert(key("3"), added.nodes[&key("4")].clone())));
+    assert_eq!(blocked(&added, &[]), [""; 0]);
+    assert_eq!(blocked(&replaced, &["3"]), [""; 0]);
+    assert_eq!(blocked(&moved, &["3"]), [""; 0]);
+    assert_eq!(blocked(&replaced, &[]), [""; 0]);
+    let renewed = before.with(|next| next.certificate_lifetime_s += 3600);
+    assert!(blocked(&renewed, &["2"]).concat().contains("node 2"));
+}

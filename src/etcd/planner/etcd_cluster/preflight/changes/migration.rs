@@ -188,6 +188,7 @@ fn check_while_migrating(before: &Desired, desired: &Desired, diagnostics: &mut 
     let changed = [
         (NODES, changes_members || is_readdressed),
         (Config::CLIENT_PORT, before.client_port != desired.client_port),
+        (Config::CLIENT_ADDRESS, before.client_address != desired.client_address),
         (Config::PEER_PORT, before.peer_port != desired.peer_port),
         (Config::VERSION, before.version != desired.version),
         (Config::ISSUER, before.issuer.name != desired.issuer.name),

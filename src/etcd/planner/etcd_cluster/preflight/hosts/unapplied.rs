@@ -1,6 +1,8 @@
 //! Reports changes that are pending on hosts that could not be observed.
 
 use formats::pki::role::Role;
+use std::collections::BTreeSet;
+
 use model::Diagnostics;
 
 use crate::{
@@ -20,6 +22,14 @@ use crate::{
 /// One sentence for each unobserved host that has pending changes. Without them, an apply would
 /// appear to have completed work that it never attempted.
 pub(crate) fn not_applied(before: &Desired, state: &ClusterState<'_>) -> Vec<String> {
+    not_applied_except(before, state, &BTreeSet::new())
+}
+
+pub(crate) fn not_applied_except(
+    before: &Desired,
+    state: &ClusterState<'_>,
+    excepted: &BTreeSet<NodeKey>,
+) -> Vec<String> {
     let desired = state.desired;
     // A CA rotation proceeds without these hosts, and every later plan reports what they are
     // missing.
@@ -28,6 +38,7 @@ pub(crate) fn not_applied(before: &Desired, state: &ClusterState<'_>) -> Vec<Str
     }
     let is_pending = |key: &&NodeKey| {
         state.host(key).is_none()
+            && !excepted.contains(*key)
             && (!before.nodes.contains_key(*key) || affects_host(before, desired, key))
     };
     state
@@ -140,5 +151,13 @@ mod tests {
         assert_eq!(not_applied(&before, &ClusterState::new(&before, &facts)), Vec::<String>::new());
         configured.certificate_lifetime_s += 3600;
         assert_eq!(not_applied(&before, &ClusterState::new(&configured, &facts)).len(), 2);
+    }
+
+    #[test]
+    fn an_added_node_that_was_not_observed_fails_the_apply() {
+        let before = desired(3);
+        let found = not_applied(&before, &ClusterState::new(&desired(4), &observed(&before)));
+        let pending = "node 4 (10.0.1.14) could not be observed, so its changes are still pending";
+        assert_eq!(found, [pending]);
     }
 }

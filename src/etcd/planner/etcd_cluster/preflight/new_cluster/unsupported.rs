@@ -1,7 +1,7 @@
 //! Settings that are refused for a new cluster. An existing cluster that already has them only gets
 //! a warning, so that upgrading the provider does not break an unchanged configuration.
 
-use model::{Diagnostics, Severity};
+use model::{Diagnostic, Diagnostics, Severity};
 use semver::Version;
 
 use crate::{
@@ -41,7 +41,12 @@ pub(crate) fn check_settings(view: &View, _: &ClusterState<'_>, diagnostics: &mu
                 version::default_version()
             ));
     }
-    for mut fault in faults(desired).0 {
+    let faults = faults(desired).0;
+    let suites = OptionsConfig::EXTRA_OPTIONS.key("cipher-suites");
+    if faults.iter().all(|fault| fault.path != suites) {
+        diagnostics.0.extend(check_suites(before, desired));
+    }
+    for mut fault in faults {
         // A cluster that is being taken over already runs this version.
         let is_adopted_version = before.is_none()
             && desired.trust == Trust::PreviousTool
@@ -53,6 +58,27 @@ pub(crate) fn check_settings(view: &View, _: &ClusterState<'_>, diagnostics: &mu
         };
         diagnostics.0.push(fault);
     }
+}
+
+/// Refuses the change that would shut out clients: new cipher suites, or new keys.
+fn check_suites(before: Option<&Desired>, desired: &Desired) -> Option<Diagnostic> {
+    let mut fault = desired.options.check_ecdsa_suites()?;
+    let keeps_previous_keys = desired.trust == Trust::PreviousTool;
+    let is_harmless = if let Some(before) = before {
+        (before.trust == Trust::PreviousTool) == keeps_previous_keys
+            && before.options.check_ecdsa_suites().as_ref() == Some(&fault)
+    } else {
+        // A recovery brings back a cluster that had these suites.
+        let is_recovery = desired.restore.is_some() || !desired.id.is_empty();
+        keeps_previous_keys || (is_recovery && !desired.options.excludes_tls_1_3())
+    };
+    if keeps_previous_keys {
+        fault.cause = format!("{} Add a suite before you remove take_over.", fault.cause);
+    }
+    if is_harmless {
+        fault.severity = Severity::Warning;
+    }
+    Some(fault)
 }
 
 fn faults(desired: &Desired) -> Diagnostics {

@@ -3,11 +3,16 @@
 //!
 //! No apply stops them: they are not ours, and one that is running may have acknowledged writes.
 
+use std::net::SocketAddr;
+
 use model::Diagnostics;
 
 use crate::{
     config::node::NODES,
-    etcd_cluster::{blocker::Blocker, change::Desired, names, state::cluster::ClusterState},
+    etcd_cluster::{
+        blocker::Blocker, change::Desired, names, spec::config::Config,
+        state::cluster::ClusterState,
+    },
     name::NodeKey,
     observation::facts::PortConflict,
 };
@@ -75,6 +80,36 @@ pub(crate) fn refuse_enabled(
                 .hint(format!(
                     "Run `systemctl disable --now {service}` on {host}, or choose other ports."
                 ));
+        }
+    }
+}
+
+/// Refuses a host on which a member could not bind all addresses of its client port. `except` is
+/// the unit that the member replaces.
+pub(crate) fn refuse_listening(
+    state: &ClusterState<'_>,
+    key: &NodeKey,
+    except: Option<&str>,
+    diagnostics: &mut Diagnostics,
+) {
+    let port = state.desired.client_port;
+    let host = &state.desired.nodes[key].host;
+    let conflicts = state.host(key).into_iter().flat_map(|host| &host.port_conflicts);
+    for PortConflict { service, held_address } in conflicts {
+        let socket = held_address.as_ref().and_then(|text| text.parse::<SocketAddr>().ok());
+        if let Some(socket) = socket.filter(|socket| socket.port() == port)
+            && except != Some(service.as_str())
+        {
+            diagnostics
+                .error(
+                    Config::CLIENT_ADDRESS,
+                    format!("Port {port} on {host} is already in use"),
+                    format!(
+                        "{service} listens on {socket}, so the member could not listen on all \
+                         addresses. Nothing was changed."
+                    ),
+                )
+                .hint("Stop that service or move it to another port, or remove client_address.");
         }
     }
 }

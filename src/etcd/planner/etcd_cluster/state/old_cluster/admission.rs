@@ -39,7 +39,7 @@ pub(crate) fn join_obstacle(state: &ClusterState<'_>) -> Option<String> {
         .or_else(|| endpoint_mismatch(state, &responses))
         .or_else(|| {
             state.old_responses().find_map(|(key, endpoint, etcd)| {
-                unreachable_peer(&desired.label(key), endpoint, etcd.peer.as_deref()?)
+                unreachable_peer(&desired.label(key), endpoint, etcd)
             })
         })
 }
@@ -119,7 +119,8 @@ fn connection_hint(desired: &Desired, etcd: &EtcdFact) -> String {
 
 /// Why a learner could not connect to an old member's peer URL. Other defects of a peer certificate
 /// are for etcd to judge.
-fn unreachable_peer(node: &str, endpoint: &str, peer: &EtcdFact) -> Option<String> {
+fn unreachable_peer(node: &str, endpoint: &str, etcd: &EtcdFact) -> Option<String> {
+    let peer = etcd.peer.as_deref()?;
     match peer.tls_fault {
         Some(TlsFault::UnknownIssuer) => Some(format!(
             "the CA of issuer did not sign the peer certificate of the member at {endpoint}, and \
@@ -134,13 +135,23 @@ fn unreachable_peer(node: &str, endpoint: &str, peer: &EtcdFact) -> Option<Strin
         Some(TlsFault::InvalidServer) => None,
         Some(TlsFault::UnusableFile) | None => (!peer.reachable).then(|| {
             format!(
-                "{node} cannot query the first peer URL of the member at {endpoint}: {}. Check \
-                 the firewall. Remove peer-cert-allowed-cn and peer-cert-allowed-hostname if the \
-                 member has them",
-                peer.error
+                "{node} cannot query {}, the first peer URL of the member at {endpoint}: {}. {} \
+                 Otherwise check the firewall, and remove peer-cert-allowed-cn and \
+                 peer-cert-allowed-hostname if the member has them",
+                etcd.own_peer_urls().first().map_or("", String::as_str),
+                peer.error,
+                if_outdated(etcd.member_id)
             )
         }),
     }
+}
+
+/// A member keeps the peer URL of its first start in the member list, whatever its options say.
+fn if_outdated(member_id: u64) -> String {
+    format!(
+        "If the member list is outdated, run `etcdctl member update {member_id:x} \
+         --peer-urls=URL` with a URL in the member's listen-peer-urls that other hosts can reach."
+    )
 }
 
 /// etcd's upgrade guide for 3.5 excludes clusters with authentication, whose log entries have
@@ -274,9 +285,10 @@ fn endpoint_mismatch(state: &ClusterState<'_>, responses: &[(&str, &EtcdFact)]) 
     };
     old.iter().find(differs).map(|member| {
         format!(
-            "the peer URL of {} has another scheme than join_endpoints. The old members must use \
-             TLS for both peers and clients, or for neither",
-            label(member)
+            "the peer URL of {} has another scheme than join_endpoints. {} The old members must \
+             use TLS for both peers and clients, or for neither",
+            label(member),
+            if_outdated(member.id)
         )
     })
 }

@@ -144,7 +144,7 @@ fn lost_options_block_converging_until_they_are_accepted() {
         Clients would lose:
           - the v2 API. Its keys become unreadable, are in no backup, and block an upgrade to 3.6: migrate or delete them first
           - the listener at http://127.0.0.1:4001 (listen-client-urls)
-          - the listener at https://10.0.9.9:2379 (listen-client-urls)
+          - the listener at https://10.0.9.9:2379 (listen-client-urls). To keep it, set client_address = "all"
           - requests above max-txn-ops = 128. To keep them, set it to 1024 in extra_options
         Nothing was changed.
         Hint: When no client depends on these any more, set

@@ -57,11 +57,11 @@ fn refuses_unsupported_members_with_a_hint() {
         "the member uses peer connections without TLS, which this provider does not support",
     );
     replaced(
-        ":2380",
-        ":12380",
+        "10.0.1.11:",
+        "10.0.9.11:",
         &expect![[r#"
             The etcd member on 10.0.1.11 cannot be taken over
-            For node "1", no etcd process on the host has the peer URL https://10.0.1.11:2380 (found https://10.0.1.11:12380). Nothing was changed.
+            For node "1", no etcd process on the host has the peer URL https://10.0.1.11:2380 (found https://10.0.9.11:2380). Nothing was changed.
             Hint: A takeover keeps the member's URLs. Set peer_port and the node's address or advertise to match them. If the member is down, start it.
         "#]],
     );
@@ -166,4 +166,69 @@ fn refuses_data_on_another_file_system() {
         let text = diagnostics(&desired, &observed);
         assert_eq!(text.contains("different file systems"), is_refused, "{text}");
     }
+}
+
+#[test]
+fn a_drop_in_of_the_distribution_does_not_block_a_takeover() {
+    let with_drop_in = refusal(|_, host| {
+        let drop_ins = vec!["/usr/lib/systemd/system/service.d/10-timeout-abort.conf".to_owned()];
+        let unit = UnitFact { drop_ins, ..UnitFact::default() };
+        host.units.insert("etcd-k8s-1.service".to_owned(), unit);
+    });
+    assert_eq!(with_drop_in, refusal(|_, _| {}));
+}
+
+/// Replaces the member's entry in the member list, and its options for peers.
+fn listed_as(url: &'static str, options: &'static str) -> impl Fn(&mut Process, &mut HostFacts) {
+    move |process, host| {
+        let bootstrap = "initial-advertise-peer-urls: https://10.0.1.11:2380";
+        process.configuration = process.configuration.replace(bootstrap, options);
+        host.etcd.as_mut().expect("a member").members[0].peer_urls = vec![url.to_owned()];
+    }
+}
+
+#[test]
+fn the_member_list_overrules_absent_and_stale_bootstrap_options() {
+    for options in [
+        "listen-peer-urls: https://10.0.1.11:2380",
+        "listen-peer-urls: https://0.0.0.0:2380\ninitial-advertise-peer-urls: http://10.9.9.9:2380",
+    ] {
+        let found = refusal(listed_as("https://10.0.1.11:2380", options));
+        assert!(found.starts_with("Cluster k8s takes over members from another tool"), "{found}");
+    }
+}
+
+#[test]
+fn a_listed_url_that_cannot_work_is_named_with_its_correction() {
+    let listener = "listen-peer-urls: https://10.0.1.11:2380";
+    for url in [
+        "http://localhost:2380",
+        "http://10.0.1.11:2380",
+        "https://10.0.1.11:2480",
+        "https://10.9.9.9:2380",
+    ] {
+        let found = refusal(listed_as(url, listener));
+        assert!(found.contains(&format!("the member list has the peer URL {url}")), "{found}");
+        assert!(found.contains(" --peer-urls=https://10.0.1.11:2380`"), "{found}");
+    }
+    let by_name = refusal(listed_as("https://e1.example:2380", listener));
+    assert!(by_name.contains("Set peer_port and the node's address or advertise"), "{by_name}");
+}
+
+#[test]
+fn a_listed_url_that_works_is_never_replaced_by_one_that_does_not() {
+    for (url, options) in [
+        ("https://10.0.1.11:2480", "listen-peer-urls: https://10.0.1.11:2480"),
+        (
+            "https://10.0.1.11:12380",
+            "listen-peer-urls: https://0.0.0.0:2480\n\
+             initial-advertise-peer-urls: https://10.0.1.11:12380",
+        ),
+    ] {
+        let found = refusal(listed_as(url, options));
+        assert!(found.contains("Set peer_port") && !found.contains("member update"), "{found}");
+    }
+    let separate_network = "listen-peer-urls: https://127.0.0.1:2480,https://10.1.0.11:2480";
+    let found = refusal(listed_as("http://localhost:2380", separate_network));
+    assert!(found.contains("--peer-urls=https://10.1.0.11:2480`"), "{found}");
 }

@@ -140,7 +140,7 @@ fn plans_warn_of_auth_status_until_no_old_member_can_run_3_4() {
 #[test]
 fn a_tls_fault_names_its_side_and_a_route() {
     for (fault, of_clients, of_peers) in [
-        (None, "Check the URL", "cannot query the first peer URL"),
+        (None, "Check the URL", "cannot query https://10.0.2.2:2380, the first peer URL"),
         (Some(TlsFault::ClientRejected), "root to trusted-ca-file", "Remove peer-cert-allowed-cn"),
         (
             Some(TlsFault::UnknownIssuer),

@@ -4,7 +4,7 @@ use super::*;
 use crate::{
     etcd_cluster::{
         fixture::{config, desired, host_mut, lose, observed, read, run_check},
-        spec::config::Config,
+        spec::{config::Config, restore::Restore},
         state::cluster::ClusterState,
     },
     observation::observed::Observed,
@@ -28,7 +28,7 @@ fn reported(diagnostic: &Diagnostic) -> String {
 /// The diagnostics for a new cluster. Also asserts that an existing cluster gets the same ones as
 /// warnings.
 fn check(version: &str, extra: &[(&str, &str)]) -> Vec<String> {
-    let configured = with(version, extra);
+    let configured = with(version, extra).with(|next| next.id.clear());
     let mut new = Diagnostics::default();
     run_check(check_settings, None, &configured, &Observed::default(), &mut new);
     assert!(new.0.iter().all(Diagnostic::is_error), "{new:?}");
@@ -95,10 +95,42 @@ fn refuses_options_that_make_a_cluster_unusable() {
     }
 }
 
+const NO_TLS_1_2: &str =
+    "extra_options.cipher-suites: TLS 1.2 clients cannot connect with these cipher suites";
+
 #[test]
-fn refuses_rsa_only_suites_when_tls_1_3_is_disabled() {
+fn rsa_only_suites_block_the_switch_of_keys_but_no_takeover_or_recovery() {
+    let suites = "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384";
+    let own_keys = with("3.5.35", &[("cipher-suites", suites)]);
+    let adopted = own_keys.with(|next| next.trust = Trust::PreviousTool);
+    let found = |before: Option<&Desired>, desired: &Desired| {
+        let mut found = Diagnostics::default();
+        run_check(check_settings, before, desired, &Observed::default(), &mut found);
+        found.0
+    };
+    let restored = own_keys.with(|next| next.restore = Some(Restore::default()));
+    let replaced = own_keys.with(|next| drop(next.nodes.pop_last()));
+    for (before, desired) in [
+        (None, &adopted),
+        (Some(&adopted), &adopted),
+        (None, &restored),
+        (Some(&own_keys), &replaced),
+    ] {
+        let found: Vec<_> = found(before, desired).iter().map(reported).collect();
+        assert_eq!(found, [format!("warning {NO_TLS_1_2}")]);
+    }
+
+    let switch = found(Some(&adopted), &own_keys).remove(0);
+    assert_eq!(reported(&switch), format!("error {NO_TLS_1_2}"));
+    let (_, advised) = switch.hint.split_once("\"cipher-suites\" = ").expect("a line");
+    let corrected = with("3.5.35", &[("cipher-suites", advised.trim_matches('"'))]);
+    assert!(advised.contains(suites) && found(Some(&adopted), &corrected).is_empty());
+}
+
+#[test]
+fn refuses_rsa_only_suites() {
     let rsa = ("cipher-suites", "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256");
-    assert_eq!(check("3.5.35", &[rsa]), [""; 0]);
+    assert_eq!(check("3.5.35", &[rsa]), [format!("error {NO_TLS_1_2}")]);
     assert_eq!(
         check("3.5.35", &[rsa, ("tls-max-version", "TLS1.2")]),
         ["error extra_options.cipher-suites: Clients cannot connect with these cipher suites"]

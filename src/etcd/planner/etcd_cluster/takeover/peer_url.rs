@@ -1,0 +1,96 @@
+//! The peer URL of a member that another tool runs.
+//!
+//! etcd reads `initial-advertise-peer-urls` only at its first start, so operators remove the option
+//! or leave it outdated. Peers use the URL in the member list. That can be outdated too: a single
+//! member that was bootstrapped with `http://localhost:2380` works until another one joins.
+
+use std::net::IpAddr;
+
+use formats::endpoint::{Endpoint, has_scheme};
+
+use crate::{
+    config::address,
+    etcd_cluster::takeover::options::{Values, urls},
+    observation::facts::EtcdFact,
+};
+
+pub(super) const BOOTSTRAP_URLS: &str = "initial-advertise-peer-urls";
+const LISTEN_URLS: &str = "listen-peer-urls";
+
+/// The URLs on which the member serves its peers, as far as its options show them.
+pub(crate) fn listeners(options: &Values) -> Vec<&str> {
+    let option = if options.contains_key(LISTEN_URLS) { LISTEN_URLS } else { BOOTSTRAP_URLS };
+    urls(options, option).collect()
+}
+
+pub(super) fn uses_tls(options: &Values) -> bool {
+    listeners(options).iter().any(|url| has_scheme(url, "https"))
+}
+
+/// The URL in the member list at which peers can reach the member over TLS.
+pub(crate) fn working<'a>(options: &Values, etcd: &'a EtcdFact) -> Option<&'a str> {
+    let mut listed = etcd.own_peer_urls().iter().map(String::as_str);
+    listed.find(|url| can_work(options, etcd, url))
+}
+
+/// Why no URL in the member list can work, as a clause, and the command that corrects it.
+pub(crate) fn correction(options: &Values, etcd: &EtcdFact, right: &str) -> (String, String) {
+    let why = format!(
+        "the member list has the peer URL {}, but the member listens on {}",
+        etcd.own_peer_urls().join(", "),
+        listeners(options).join(", ")
+    );
+    let id = etcd.member_id;
+    let hint = format!(
+        "Run `etcdctl member update {id:x} --peer-urls={right}` against that cluster, and try \
+         again."
+    );
+    (why, hint)
+}
+
+/// A URL on which the member listens for peers. A wildcard gets the host that clients use.
+pub(crate) fn suggestion(options: &Values) -> Option<String> {
+    let is_remote = |url: &Endpoint<'_>| {
+        let is_local = |address: IpAddr| address.is_loopback() || address.is_unspecified();
+        url.host != "localhost" && !url.host.parse().is_ok_and(is_local)
+    };
+    let listeners = listeners(options).into_iter().filter_map(Endpoint::split);
+    let listeners: Vec<_> = listeners.filter(|listener| listener.scheme == "https").collect();
+    if let Some(listener) = listeners.iter().find(|listener| is_remote(listener)) {
+        return Some(address::https(listener.host, listener.port?));
+    }
+    let mut clients = urls(options, "advertise-client-urls").filter_map(Endpoint::split);
+    let host = clients.find(is_remote).map_or("ADDRESS", |client| client.host);
+    Some(address::https(host, listeners.first()?.port?))
+}
+
+/// Whether peers could reach the member at `url` over TLS. Only a member without peers can use the
+/// name `localhost`.
+pub(super) fn can_work(options: &Values, etcd: &EtcdFact, url: &str) -> bool {
+    let Some(listed) = Endpoint::split(url).filter(|listed| listed.scheme == "https") else {
+        return false;
+    };
+    let address = listed.host.parse::<IpAddr>().ok();
+    if address.is_some_and(|address| address.is_loopback())
+        || (listed.host == "localhost" && etcd.members.len() > 1)
+    {
+        return false;
+    }
+    // The operator chose it, for example for a port mapping.
+    if urls(options, BOOTSTRAP_URLS).any(|own| own == url) {
+        return true;
+    }
+    // Behind NAT, a member advertises an address that it does not listen on.
+    let mut advertised = urls(options, "advertise-client-urls").filter_map(Endpoint::split);
+    let is_advertised = advertised.any(|other| other.host == listed.host);
+    let reaches = |listener: &Endpoint<'_>| {
+        let bound = listener.socket().map(|socket| socket.ip());
+        let is_other_address =
+            |(bound, listed): (IpAddr, IpAddr)| !bound.is_unspecified() && bound != listed;
+        is_advertised || !bound.zip(address).is_some_and(is_other_address)
+    };
+    let mut listeners = listeners(options).into_iter().filter_map(Endpoint::split);
+    listeners.any(|listener| {
+        listener.scheme == "https" && listener.port == listed.port && reaches(&listener)
+    })
+}
