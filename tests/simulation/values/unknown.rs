@@ -150,6 +150,9 @@ fn invalid() -> Vec<(&'static str, Json)> {
                 "point_in_time_recovery": { "days": 99 },
             }),
         ),
+        each("etcd_step_ca", json!({ "may_issue": { "a": ["A b"], "b": null } })),
+        each("etcd_backup_key", json!({ "decrypters": [null, "junk"] })),
+        each("etcd_rbac", json!({ "roles": { "app": [{ "access": "all", "prefix": null }] } })),
         each("etcd_snapshot", json!({ "compression": "xz", "s3": { "bucket": "A" } })),
         each("etcd_rbac", json!({ "roles": { "app": [{ "access": "all", "prefix": "/" }] } })),
         each(
@@ -178,6 +181,18 @@ async fn an_unknown_value_causes_no_error() {
         }
     }
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
+}
+
+#[tokio::test]
+async fn known_values_are_compared_with_each_other() {
+    for (kind, arguments, expected) in [
+        ("etcd_cluster", json!({ "nodes": null, "client_port": 2380 }), "Ports must differ"),
+        ("etcd_step_ca", json!({ "nodes": null, "max_lifetime": "1h" }), "Inconsistent lifetimes"),
+        ("etcd_step_ca", json!({ "nodes": { "2": { "host": null } } }), "No such node"),
+    ] {
+        let found = errors(kind, &config(kind, &arguments)).await;
+        assert!(found.concat().contains(expected), "{arguments}: {found:?}");
+    }
 }
 
 #[tokio::test]

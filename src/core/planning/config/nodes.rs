@@ -4,7 +4,7 @@
 #![allow(clippy::disallowed_methods, reason = "decodes a dynamic value, which has no model")]
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     ops::{Deref, DerefMut},
 };
 
@@ -101,6 +101,18 @@ impl Nodes {
 
     pub fn is_null(&self) -> bool {
         self.value.is_null()
+    }
+
+    /// The keys of all nodes, including those with unknown values.
+    pub fn all_keys(&self) -> Vec<&str> {
+        let written = self.value.as_map().into_iter().flat_map(BTreeMap::keys);
+        let keys: BTreeSet<&str> = written.chain(self.keys()).map(String::as_str).collect();
+        keys.into_iter().collect()
+    }
+
+    /// Whether there is a node with this key, or may be once the keys are known.
+    pub fn may_have(&self, key: &str) -> bool {
+        self.value.is_unknown() || self.all_keys().contains(&key)
     }
 
     /// Reports what is invalid, which includes a null value.

@@ -122,7 +122,9 @@ impl BackupKeyConfig {
         if let Some(url) = self.endpoint.as_deref() {
             check_base(Self::ENDPOINT, trim_value(url), &mut diagnostics);
         }
+        let all = diagnostics.clone();
         diagnostics.remove_at_attributes(&self.unknown_inputs());
+        diagnostics.extend_known(all, &self.to_value());
         diagnostics
     }
 }

@@ -34,8 +34,10 @@ impl Desired {
             user.password = Attr::Null;
         }
         if config.enabled.is_unknown() || !roles.is_wholly_known() || !users.is_wholly_known() {
+            let listed = config.without_unknown_maps();
+            check_access_of_unknown_keys(&listed, diagnostics);
             let mut found = Diagnostics::new();
-            Self::of(&config.without_unknown_maps(), !roles.is_unknown(), &mut found);
+            Self::of(&listed, !roles.is_unknown(), &mut found);
             diagnostics.extend_known(found, &config.to_value());
             return None;
         }
@@ -126,6 +128,25 @@ fn check_user(
     }
 }
 
+/// Checks `access` in the roles that cannot be validated as a whole yet.
+fn check_access_of_unknown_keys(config: &Config, diagnostics: &mut Diagnostics) {
+    let roles = config.all_roles();
+    for (name, role) in roles.entries().filter(|(_, role)| !role.to_value().is_wholly_known()) {
+        for (index, block) in role.permission.indexed() {
+            if let Some(Err(why)) = block.access.as_deref().map(read_access) {
+                let detail = format!("Permission {} of role {name:?} {why}.", index + 1);
+                diagnostics.error(config.role_path(name), "Invalid permission", detail);
+            }
+        }
+    }
+}
+
+fn read_access(given: &str) -> Result<Access, String> {
+    let access = Access::ALL.into_iter().find(|access| access.as_str() == given);
+    access
+        .ok_or_else(|| format!("has access = {given:?}. Use \"read\", \"write\" or \"readwrite\""))
+}
+
 fn read_role(
     name: &str,
     role: &RoleConfig,
@@ -151,11 +172,7 @@ fn read_role(
 }
 
 fn read_permission(block: &PermissionConfig) -> Result<Permission, String> {
-    let given = block.access.or_default();
-    let access = Access::ALL.into_iter().find(|access| access.as_str() == given);
-    let access = access.ok_or_else(|| {
-        format!("has access = {given:?}. Use \"read\", \"write\" or \"readwrite\"")
-    })?;
+    let access = read_access(&block.access.or_default())?;
     let keys = match (block.prefix.as_deref(), block.key.as_deref(), block.range_end.as_deref()) {
         (Some(prefix), None, None) => Keys::with_prefix(prefix),
         (None, Some(""), _) => {

@@ -99,14 +99,11 @@ impl Desired {
         if entries.is_empty() {
             diagnostics.error(Common::NODES, "No nodes", "A CA needs at least one node.");
         }
-        if !entries.contains_key(&active) && !entries.is_unknown {
+        if !entries.may_have(&active) {
             diagnostics.error(
                 Config::ACTIVE_NODE,
                 "No such node",
-                format!(
-                    "\"{active}\" is not a key of nodes ({}).",
-                    entries.keys().cloned().collect::<Vec<_>>().join(", ")
-                ),
+                format!("\"{active}\" is not a key of nodes ({}).", entries.all_keys().join(", ")),
             );
         }
         let port = config
@@ -279,13 +276,18 @@ fn read_lifetimes(config: &Config, diagnostics: &mut Diagnostics) -> [String; 3]
     });
     let [min, default, max] =
         [0, 1, 2].map(|index: usize| duration::milliseconds(&lifetimes[index]));
+    let given = [
+        (Config::DEFAULT_LIFETIME, &config.default_lifetime),
+        (Config::MAX_LIFETIME, &config.max_lifetime),
+        (Config::MIN_LIFETIME, &config.min_lifetime),
+    ];
     if let (Some(min), Some(default), Some(max)) = (min, default, max)
-        && !config.min_lifetime.is_unknown()
-        && !config.max_lifetime.is_unknown()
+        && given.iter().all(|(_, text)| !text.is_unknown())
         && (min > default || default > max || max > u64::from(CA_LIFETIME_HOURS) * 3_600_000)
     {
+        let first_set = given.iter().find(|(_, text)| !text.is_null());
         diagnostics.error(
-            Config::DEFAULT_LIFETIME,
+            first_set.map_or(Config::DEFAULT_LIFETIME, |(attribute, _)| *attribute),
             "Inconsistent lifetimes",
             format!(
                 "min_lifetime ({}), default_lifetime ({}) and max_lifetime ({}) must be in \
@@ -348,7 +350,7 @@ fn read_may_issue(config: &Config, diagnostics: &mut Diagnostics) -> BTreeMap<St
                 let detail = format!(
                     "{user:?} is neither a user such as \"ada\" nor a group such as \"%oncall\"."
                 );
-                diagnostics.error(Config::MAY_ISSUE, "Invalid user", detail);
+                diagnostics.error(Config::MAY_ISSUE.key(cluster), "Invalid user", detail);
             }
         }
     }

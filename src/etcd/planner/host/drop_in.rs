@@ -48,9 +48,13 @@ pub(crate) fn cause_suffix(unit: Option<&UnitFact>) -> String {
 
 /// One problem for each of the resource's units that a drop-in overrides. `name` is the host's.
 pub(crate) fn problems(name: &str, host: &HostFacts) -> Vec<Problem> {
-    let mut causes = BTreeMap::<&String, String>::new();
+    // For each unit, the explanation and what to remove.
+    let mut causes = BTreeMap::<&String, (String, Vec<String>)>::new();
     for Override { unit, path, settings } in &host.overrides {
-        let _ = write!(causes.entry(unit).or_default(), "{path} changes {}. ", settings.join(", "));
+        let (cause, removals) = causes.entry(unit).or_default();
+        let settings = settings.join(", ");
+        let _ = write!(cause, "{path} changes {settings}. ");
+        removals.push(format!("{settings} from {path}"));
     }
     // What systemd has loaded also shows the effect of drop-ins for all units.
     for (unit, fact) in &host.units {
@@ -59,16 +63,17 @@ pub(crate) fn problems(name: &str, host: &HostFacts) -> Vec<Problem> {
             let command = fact.exec_start.join("; ");
             let user = if fact.user.is_empty() { "root" } else { &fact.user };
             let cause = format!("Because of {paths}, the unit starts `{command}` as {user}. ");
-            causes.insert(unit, cause);
+            causes.insert(unit, (cause, vec![format!("that override from {paths}")]));
         }
     }
-    let problem = |(unit, cause)| {
+    let problem = |(unit, (cause, removals)): (_, (String, Vec<String>))| {
+        let removals = removals.join(" and ");
         Problem::new(ProblemKind::DropIn, format!("a drop-in overrides {unit} on {name}"))
             .detail(format!(
                 "{cause}The provider does not manage drop-ins, so no apply will remove it."
             ))
             .hint(format!(
-                "Remove these settings on {name}, then run `systemctl daemon-reload` and \
+                "Remove {removals} on {name}, then run `systemctl daemon-reload` and \
                  `systemctl restart {unit}`."
             ))
     };

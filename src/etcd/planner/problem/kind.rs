@@ -125,7 +125,8 @@ kinds! {
         NoRule("It concerns the provider's access, which Prometheus does not use.");
     NotReported(Unknown, Status):
         "The read-only login cannot observe a resource",
-        "Create the user on each host, and apply read_only_user with the full login.",
+        "Create the user on a host that rejects it. Otherwise apply read_only_user with the full \
+         login.",
         NoRule("It concerns the provider's access, which Prometheus does not use.");
     NothingFound(Unknown, StatusAndDoctor):
         "No cluster or CA was found",

@@ -52,7 +52,7 @@ pub(crate) async fn check_joining<K: ResourceType>(
                 let warning = Diagnostic::warning(
                     format!("Host {} cannot be checked yet", target.hosts.target(key).host),
                     format!(
-                        "{} This is expected if the same apply creates it.",
+                        "{} This is expected if the same apply creates the host.",
                         diagnostics::sentence(&cause)
                     ),
                 );

@@ -42,7 +42,7 @@ const GUARDED: [(Harm, &str); 9] = [
     (Harm::Reset, "ExecStartPre ExecStop ExecReload AssertPathExists OnCalendar PathChanged"),
     (Harm::Reset, "Environment UnsetEnvironment ReadWritePaths RuntimeDirectory WantedBy"),
     (Harm::Reset, "AmbientCapabilities"),
-    (Harm::Shorter, "TimeoutStartSec TimeoutStopSec"),
+    (Harm::Shorter, "TimeoutStartSec TimeoutStopSec TimeoutSec"),
     (
         Harm::Weaker,
         "NoNewPrivileges RestrictSUIDSGID ProtectSystem ProtectHome PrivateTmp PrivateDevices \
@@ -75,6 +75,12 @@ fn is_harmful(name: &str, own: &str, value: &str, next: Option<&str>) -> bool {
             value != "none" && !value.split_whitespace().all(is_allowed)
         }
     }
+}
+
+/// The setting of the unit that an assignment replaces. Of the two that `TimeoutSec` sets, our
+/// units have the longer one for the start.
+fn own_name(name: &str) -> &str {
+    if name == "TimeoutSec" { "TimeoutStartSec" } else { name }
 }
 
 /// Whether an assignment undoes `ProtectSystem`.
@@ -127,7 +133,7 @@ pub(crate) fn overrides(root: &Root, unit: &str) -> Vec<Override> {
         for (index, (name, value)) in assignments.iter().enumerate() {
             let next = assignments[index + 1..].iter().find(|(later, _)| later == name);
             let next = next.map(|(_, value)| value.as_str());
-            let own_value = own.iter().find(|(set, _)| set == name);
+            let own_value = own.iter().find(|(set, _)| *set == own_name(name));
             if own_value.is_some_and(|(_, own)| is_harmful(name, own, value, next))
                 || opens_system_directory(name, value)
             {
@@ -188,6 +194,7 @@ mod tests {
             "Restart=on-failure",
             "TimeoutStopSec=5",
             "TimeoutStopSec=",
+            "TimeoutSec=1",
             "TimeoutStartSec=1h",
             "ProtectSystem=yes",
             "ProtectHome=read-only",

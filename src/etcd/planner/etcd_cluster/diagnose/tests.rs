@@ -62,7 +62,7 @@ fn warns_about_a_drop_in_that_overrides_the_command() {
         &expect![[r#"
             Cluster k8s: a drop-in overrides etcd-k8s-2.service on 10.0.1.12
             Because of /etc/systemd/system/etcd-k8s-2.service.d/limit.conf, the unit starts `/bin/sleep 1000` as etcd. The provider does not manage drop-ins, so no apply will remove it.
-            Hint: Remove these settings on 10.0.1.12, then run `systemctl daemon-reload` and `systemctl restart etcd-k8s-2.service`."#]],
+            Hint: Remove that override from /etc/systemd/system/etcd-k8s-2.service.d/limit.conf on 10.0.1.12, then run `systemctl daemon-reload` and `systemctl restart etcd-k8s-2.service`."#]],
     );
 }
 

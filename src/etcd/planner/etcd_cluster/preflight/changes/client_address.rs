@@ -23,8 +23,9 @@ pub(crate) fn announce(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diag
     let name = &desired.name;
     let port = desired.client_port;
     let before = view.before.as_ref().map(|before| before.client_address).unwrap_or_default();
+    let has_new_port = view.before.as_ref().is_some_and(|before| before.client_port != port);
     match (before, desired.client_address) {
-        (ClientAddress::Node, ClientAddress::All) => diagnostics
+        (was, ClientAddress::All) if was == ClientAddress::Node || has_new_port => diagnostics
             .warning(
                 Config::CLIENT_ADDRESS,
                 format!("Cluster {name} will listen for clients on all addresses"),
@@ -131,6 +132,8 @@ mod tests {
             assert!(!steps.contains("certificate"), "{steps}");
         }
         assert_eq!(summaries(Stage::PlanChange, &change(&all, &all)), [""; 0]);
+        let moved = change(&all, &all.with(|next| next.client_port = 2479));
+        assert!(summaries(Stage::PlanChange, &moved).concat().contains("on all addresses"));
     }
 
     #[test]
