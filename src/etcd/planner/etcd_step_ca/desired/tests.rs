@@ -36,7 +36,7 @@ fn refuses_bad_names() {
 
 #[test]
 fn refuses_nodes_without_an_active_one() {
-    let empty = check(|config| config.common.nodes.clear());
+    let empty = check(|config| config.common.nodes = std::iter::empty().collect());
     assert_eq!(empty, ["nodes: No nodes", "active_node: No such node"]);
     let active = check(|config| config.active_node = "2".into());
     assert_eq!(active, ["active_node: No such node"]);
