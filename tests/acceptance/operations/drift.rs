@@ -461,7 +461,7 @@ mod soak {
         site.write("main.tf", &without)?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 0, "a host that is down is no change: {plan}");
-        plan.expect_output("serves with 2 of 3 members, and tolerates no further failure");
+        plan.expect_output("served with 2 of 3 members, and tolerated no further failure");
         // Changes to that host are deferred, and no apply reports them as done.
         let changed = site.with("server_sans         = [\"etcd.example\"]")?;
         site.write("main.tf", &changed)?;

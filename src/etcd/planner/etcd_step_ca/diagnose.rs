@@ -207,8 +207,9 @@ fn impact(desired: &Desired, key: &NodeKey, observed: &Observed) -> Impact {
     let label = desired.label(key);
     if *key != desired.active {
         return Impact {
-            summary: Some(format!("CA {name} cannot fail over to {label}")),
-            text: format!("If that host is lost, change the host of node \"{key}\", and apply."),
+            summary: Some(format!("CA {name} could not fail over to {label}")),
+            text: "Existing certificates are not affected.".to_owned(),
+            advice: format!("If the host is lost, change the host of node \"{key}\", and apply."),
             stops_signing: false,
         };
     }
@@ -220,8 +221,9 @@ fn impact(desired: &Desired, key: &NodeKey, observed: &Observed) -> Impact {
         }
     };
     Impact {
-        summary: Some(format!("CA {name} cannot sign: {label} is unreachable")),
-        text: format!("Existing certificates stay valid, but no member can be replaced. {next}"),
+        summary: Some(format!("CA {name} could not sign: {label} was unreachable")),
+        text: "Existing certificates are not affected.".to_owned(),
+        advice: format!("No member can be replaced until the CA signs again. {next}"),
         stops_signing: true,
     }
 }

@@ -16,6 +16,7 @@ use crate::{
         check::Stage,
         diagnosis::READY,
         identity::{add_unknown_values_to_cause, consent_if_rebuilt},
+        kept_hosts,
         machines::Machines,
         on_hosts::{OnHosts, OnHostsExt as _, View, check_departures, departures, titled},
         read_only, timer_helper,
@@ -182,6 +183,7 @@ impl<D: OnHosts> Update<D> {
         diagnostics.extend(forecast.diagnostics);
         if !self.configured.forget_unreachable.is_true() {
             diagnostics.extend(check_departures(view));
+            diagnostics.0.extend(kept_hosts::advice(view, &self.machines));
         }
         if let Some(warning) = forecast.refusal {
             diagnostics.push(warning);
@@ -304,6 +306,21 @@ mod tests {
         let found = assessed(|_| {});
         assert_eq!((found.steps, found.diagnostics), (None, Diagnostics::new()));
         assert!(!found.is_status_unknown && !found.are_steps_unknown);
+    }
+
+    #[test]
+    fn only_a_plan_that_keeps_an_unreachable_host_gives_advice() {
+        let advises = |edit: fn(&mut Update<Desired>)| {
+            let found = assessed(|update| {
+                update.refreshed.hosts.insert(key("3"), Fact::Unknown("no route".to_owned()));
+                edit(update);
+            });
+            found.diagnostics.iter().any(|one| one.cause.contains("replace it in nodes"))
+        };
+        assert!(advises(|_| {}));
+        assert!(!advises(|update| update.desired = Ok(desired(2))));
+        assert!(!advises(|update| update.machines.pending = vec![key("3")]));
+        assert!(!advises(|update| update.machines.probed = observed(&desired(3))));
     }
 
     #[test]

@@ -6,7 +6,7 @@
 //!
 //! | Resource | Warns |
 //! |---|---|
-//! | A cluster | Under the host's summary, with its fault tolerance and the next edit |
+//! | A cluster | Under the host's summary, with its fault tolerance |
 //! | A CA | Under its own summary, so that neither hides the other |
 //! | Any other | Under the host's summary, unless this run has reported the host |
 
@@ -21,8 +21,10 @@ use super::leave::{self, AsOf, OLDER_HELPER};
 pub struct Impact {
     /// Replaces the host's summary.
     pub(crate) summary: Option<String>,
-    /// What is at risk and what to edit, in sentences.
+    /// What the refresh observed, in sentences.
     pub(crate) text: String,
+    /// What to edit, in sentences. Only a plan that keeps the host prints it.
+    pub(crate) advice: String,
     pub(crate) stops_signing: bool,
 }
 
@@ -85,7 +87,7 @@ impl Reported {
         };
         let detail = format!(
             "If an unreachable host comes back, its units start again. Then clean it with this \
-             command, or with a longer one from this run:\n{}",
+             command, unless another warning of this apply has a longer one:\n{}",
             commands.join("\n")
         );
         Some(Diagnostic::warning(summary, detail).with_hint(OLDER_HELPER))

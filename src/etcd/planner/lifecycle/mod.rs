@@ -11,6 +11,7 @@ pub mod departure;
 pub mod diagnosis;
 pub(crate) mod finding;
 pub mod identity;
+mod kept_hosts;
 pub mod leave;
 pub mod machine_change;
 pub mod machines;

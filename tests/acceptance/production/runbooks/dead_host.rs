@@ -7,17 +7,20 @@ use super::operator::{CA, CLIENT, CLUSTER, FORGET, Operator, hint};
 fn expect_short_reports(operator: &Operator) -> Outcome {
     let (plan, dead) = (operator.site().plan()?, operator.address(1));
     plan.expect_ok();
-    let warnings: Vec<&str> =
+    let mut warnings: Vec<&str> =
         plan.text.lines().filter_map(|line| line.strip_prefix("Warning: ")).collect();
+    warnings.sort_unstable();
     assert_eq!(
         warnings,
         [
-            format!("CA main cannot sign: node 1 ({dead}) is unreachable"),
+            format!("CA main could not sign: node 1 ({dead}) was unreachable"),
+            "CA main keeps an unreachable host".to_owned(),
+            "Cluster k8s keeps an unreachable host".to_owned(),
             format!("Host {dead} is unreachable")
         ],
         "{plan}"
     );
-    plan.expect_output("serves with 2 of 3 members, and tolerates no further failure");
+    plan.expect_output("served with 2 of 3 members, and tolerated no further failure");
     plan.expect_output("set active_node = \"2\"");
     let status = operator.site().tool(&["status"])?;
     assert!(status.text.starts_with("k8s tolerates no further failure"), "{status}");

@@ -74,20 +74,24 @@ pub(super) fn impact(state: &ClusterState<'_>) -> Impact {
     let total = voters.total();
     // A member that SSH does not reach may be part of the quorum.
     let tolerance = Quorum::of(total).spare(healthy).unwrap_or(0);
-    let text = if healthy == 0 {
-        format!(
-            "No member of cluster {name} is known to be healthy. If most or all of its hosts are \
-             lost, run `terraform-provider-etcd doctor {name}`, or follow the guide \
-             \"Disaster recovery\"."
-        )
-    } else {
-        format!(
-            "Cluster {name} serves with {healthy} of {total} members, and tolerates {}. If the \
-             host is lost, replace it in nodes, and apply.",
+    if healthy == 0 {
+        return Impact {
+            text: format!("No member of cluster {name} was known to be healthy."),
+            advice: format!(
+                "If most or all of its hosts are lost, run `terraform-provider-etcd doctor \
+                 {name}`, or follow the guide \"Disaster recovery\"."
+            ),
+            ..Impact::default()
+        };
+    }
+    Impact {
+        text: format!(
+            "Cluster {name} served with {healthy} of {total} members, and tolerated {}.",
             further_failures(tolerance)
-        )
-    };
-    Impact { text, ..Impact::default() }
+        ),
+        advice: "If the host is lost, replace it in nodes, and apply.".to_owned(),
+        ..Impact::default()
+    }
 }
 
 /// Whether a quorum of members may be running although none can be queried, for example for lack of
