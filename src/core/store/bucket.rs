@@ -17,7 +17,7 @@ use std::{io, net::IpAddr, time::Duration};
 use aws_config::{BehaviorVersion, Region, SdkConfig, timeout::TimeoutConfig};
 use aws_sdk_s3::{
     Client,
-    config::{RequestChecksumCalculation, ResponseChecksumValidation},
+    config::{ProvideCredentials as _, RequestChecksumCalculation, ResponseChecksumValidation},
     presigning::PresigningConfig,
     primitives::ByteStream,
     types::ServerSideEncryption,
@@ -81,6 +81,22 @@ pub(crate) async fn settings(
         None => loader,
     };
     loader.load().await
+}
+
+/// Whether the SDK's default chain finds credentials. Their permissions are not checked.
+///
+/// # Errors
+/// It finds none, or the CA certificates are invalid.
+pub async fn find_default_credentials(region: &str, ca_pem: Option<&str>) -> Result<(), Error> {
+    let settings = settings(http::client(ca_pem, None)?, region, None).await;
+    let why = match settings.credentials_provider() {
+        Some(provider) => match provider.provide_credentials().await {
+            Ok(_) => return Ok(()),
+            Err(error) => formats::error::chain(&error),
+        },
+        None => "no source of credentials is configured".to_owned(),
+    };
+    Err(Error::new(ErrorKind::NoCredentials, "loading AWS credentials", why))
 }
 
 impl Bucket {

@@ -29,7 +29,7 @@ pub mod web;
 
 pub use access::open_rules;
 pub use backup::{Destinations, Written, back_up};
-pub use bucket::{Bucket, Created, Deleted};
+pub use bucket::{Bucket, Created, Deleted, find_default_credentials};
 pub use catalogue::{MAX_MANIFEST_BYTES, newest_point};
 pub use checked::{Checked, Content, WithChecksum, trailer};
 pub use delta::NewDelta;

@@ -1,5 +1,6 @@
 //! The `final_snapshot` block: a last backup before a cluster is destroyed.
 
+use formats::backup::Encryption;
 use model::{Attr, AttributeName, Diagnostics, Path, Severity, field::Field as _};
 use planner::{
     backup::{Destination, FINAL_NAME, FinalSnapshot, Keys, instant},
@@ -64,6 +65,35 @@ pub(super) fn check_removal(block: &Attr<FinalSnapshot>) -> Diagnostics {
     diagnostics
 }
 
+/// Refuses the plan of a removal whose snapshot would fail for lack of credentials. By the time of
+/// the snapshot, Core has destroyed what depends on the cluster, including its backup schedule.
+pub(super) async fn check_credentials(state: &Config, desired: &Desired) -> Diagnostics {
+    let mut diagnostics = Diagnostics::new();
+    let block = state.final_snapshot.known();
+    let to = block.and_then(|block| snapshot::destination(&block.storage(), &block.local).ok());
+    let (region, ca_pem) = match &to {
+        Some(Destination { s3: Some(s3), .. }) => (&s3.region, &s3.ca_pem),
+        Some(Destination { encryption: Encryption::Kms(kms), .. }) => (&kms.region, &kms.ca_pem),
+        _ => return diagnostics,
+    };
+    if let Err(error) = store::find_default_credentials(region, ca_pem.as_deref()).await {
+        let summary = format!(
+            "Cluster {} cannot be destroyed: its final snapshot lacks credentials",
+            desired.name()
+        );
+        let detail = format!(
+            "The snapshot uses the AWS credentials of this machine, and not the access key of a \
+             backup schedule, but {error}. Nothing was removed."
+        );
+        diagnostics.error(Path::NONE, summary, detail).hint(
+            "Export AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, and destroy \
+             again. To destroy without a snapshot, remove final_snapshot, or set it to null in a \
+             cluster.hcl, and apply first.",
+        );
+    }
+    diagnostics
+}
+
 /// Takes the snapshot, if one is configured, and reports its location.
 ///
 /// # Errors
@@ -86,8 +116,8 @@ pub(super) async fn take(
             let summary = format!("Cluster {name} was not destroyed: the final snapshot failed");
             let mut failed = error.diagnostic(summary);
             failed.add_line(
-                "Nothing was removed. To destroy the cluster without a snapshot, remove the \
-                 final_snapshot block and apply first.",
+                "Nothing was removed. To destroy the cluster without a snapshot, remove \
+                 final_snapshot, or set it to null in a cluster.hcl, and apply first.",
             );
             Diagnostics::from(failed)
         })?,

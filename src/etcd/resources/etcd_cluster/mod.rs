@@ -300,12 +300,17 @@ impl ResourceType for EtcdCluster {
     fn plan_removal<'a>(
         _context: &'a Arc<Context>,
         target: &'a Target<Desired>,
+        state: &'a Config,
     ) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
-            if !target.desired.is_migrating() {
+            if target.desired.is_migrating() {
+                return migration::plan_withdrawal(target).await;
+            }
+            // A read-only plan is applied by another job, with its own credentials.
+            if target.hosts.keys().any(|key| target.hosts.target(key).profile.is_read_only) {
                 return Diagnostics::new();
             }
-            migration::plan_withdrawal(target).await
+            final_snapshot::check_credentials(state, &target.desired).await
         })
     }
 

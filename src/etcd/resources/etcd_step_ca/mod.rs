@@ -189,6 +189,7 @@ impl ResourceType for EtcdStepCa {
     fn plan_removal<'a>(
         context: &'a Arc<Context>,
         target: &'a Target<Desired>,
+        _state: &'a Config,
     ) -> BoxFuture<'a, Diagnostics> {
         Box::pin(consumers::check(context, target))
     }

@@ -39,7 +39,7 @@ pub(super) async fn plan<K: ResourceType>(
     }
     // The removal itself reports errors about the hosts.
     if let Ok(target) = Target::read::<K>(&context, state) {
-        diagnostics.extend(K::plan_removal(&context, &target).await);
+        diagnostics.extend(K::plan_removal(&context, &target, state).await);
         if !known.hosts.is_empty() && known.is_gone() {
             let (answers, _) = K::query_early(&target, Stage::Removal).await;
             let view = View { answers, ..View::of(target.desired, known) };

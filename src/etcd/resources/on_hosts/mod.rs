@@ -189,6 +189,7 @@ pub(crate) trait ResourceType: Sized + Send + Sync + 'static {
     fn plan_removal<'a>(
         _context: &'a Arc<Context>,
         _target: &'a Target<Self::Desired>,
+        _state: &'a Self::Config,
     ) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move { Diagnostics::new() })
     }
