@@ -213,7 +213,7 @@ pub(super) enum HostArchitecture {
 #[derive(Debug, Args)]
 pub(super) struct SourceArguments {
     /// A state file, a directory to search for state files, or - for standard input (default:
-    /// ./terraform.tfstate)
+    /// ./terraform.tfstate, or else .state of the enclosing Terragrunt tree)
     #[arg(long = "state", value_name = "PATH", value_delimiter = ',')]
     pub(super) states: Vec<String>,
     /// Inspect the resources that the provider manages on this host. No state is needed

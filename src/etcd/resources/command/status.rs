@@ -1,6 +1,7 @@
 //! The `status` command: reports the health of clusters and CAs.
 
 use std::{
+    ffi::OsString,
     fs,
     io::{self, IsTerminal as _, Write as _},
     path::{Path, PathBuf},
@@ -25,6 +26,12 @@ const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Where the local backend stores the state.
 const DEFAULT_STATE: &str = "terraform.tfstate";
+
+/// The file at the top of a Terragrunt tree.
+const TREE_ROOT: &str = "root.hcl";
+
+/// Where the example tree stores its local states, beside that file.
+const TREE_STATES: &str = ".state";
 
 /// Moves the cursor home, then clears the screen and the scrollback.
 const CLEAR_SCREEN: &str = "\x1b[H\x1b[2J\x1b[3J";
@@ -95,10 +102,9 @@ pub(super) fn scope(sources: &SourceArguments) -> Result<Scope, Error> {
     };
     let mut paths: Vec<PathBuf> = sources.states.iter().filter(is_set).map(PathBuf::from).collect();
     if paths.is_empty() && scope.hosts.is_empty() {
-        if !Path::new(DEFAULT_STATE).is_file() {
-            return Err(Error::NoState);
-        }
-        paths.push(DEFAULT_STATE.into());
+        let current = std::env::current_dir().unwrap_or_default();
+        let variable = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty());
+        paths.push(default_states(&current, variable).ok_or(Error::NoState)?);
     }
     for path in paths {
         for (path, text) in read_states(&path)? {
@@ -136,6 +142,23 @@ fn read_states(path: &Path) -> Result<Vec<(PathBuf, Vec<u8>)>, Error> {
         Ok((file, text))
     };
     files.into_iter().map(read).collect()
+}
+
+/// The state in `directory`, or else the states of the Terragrunt tree that contains it.
+fn default_states(
+    directory: &Path,
+    variable: impl Fn(&str) -> Option<OsString>,
+) -> Option<PathBuf> {
+    let own = directory.join(DEFAULT_STATE);
+    if own.is_file() {
+        return Some(own);
+    }
+    let root = directory.ancestors().find(|ancestor| ancestor.join(TREE_ROOT).is_file())?;
+    if variable("TG_STATE_BUCKET").is_some() {
+        return None;
+    }
+    let states = root.join(variable("TG_STATE_DIRECTORY").unwrap_or_else(|| TREE_STATES.into()));
+    states.is_dir().then_some(states)
 }
 
 /// Searches recursively, except in `.terraform`, where `terraform.tfstate` holds the backend
@@ -226,5 +249,28 @@ mod tests {
             read_states(&directory.path().join("empty")),
             Err(Error::EmptyDirectory(_))
         ));
+    }
+
+    #[test]
+    fn finds_the_states_of_a_tree_from_any_of_its_directories() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let live = directory.path().join("live");
+        let unit = live.join("etcd/k8s");
+        fs::create_dir_all(&unit).expect("created");
+        fs::create_dir(live.join(".state")).expect("created");
+        assert_eq!(default_states(&unit, |_| None), None, "it is no Terragrunt tree");
+
+        fs::write(live.join("root.hcl"), "").expect("written");
+        for start in [&unit, &live] {
+            assert_eq!(default_states(start, |_| None), Some(live.join(".state")));
+        }
+        assert_eq!(default_states(directory.path(), |_| None), None);
+
+        let with = |set: &str| default_states(&unit, |name| (name == set).then(|| (&unit).into()));
+        assert_eq!(with("TG_STATE_DIRECTORY"), Some(unit.clone()));
+        assert_eq!(with("TG_STATE_BUCKET"), None);
+
+        fs::write(unit.join("terraform.tfstate"), "{}").expect("written");
+        assert_eq!(default_states(&unit, |_| None), Some(unit.join("terraform.tfstate")));
     }
 }
