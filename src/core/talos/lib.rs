@@ -32,7 +32,9 @@ impl Error {
             }
             Self::Unavailable(_) => {
                 "Check `talosctl etcd status`, and that the Talos API is reachable from here. \
-                 Without quorum, save the data with `talosctl cp /var/lib/etcd/member/snap/db .`."
+                 Without quorum, save a surviving control plane's data with \
+                 `talosctl etcd snapshot FILE`, or if that fails with \
+                 `talosctl cp /var/lib/etcd/member/snap/db DIR`."
                     .to_owned()
             }
             Self::Store(error) => error.hint().to_owned(),

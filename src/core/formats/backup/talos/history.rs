@@ -194,12 +194,12 @@ impl Selection {
             format!("Control plane {address} lists other etcd members, and was not backed up.")
         });
         let dispute = self.is_disputed.then(|| {
-            format!(
-                "etcd does not continue its earlier backups, as after an empty bootstrap. They are \
-                 kept, and `latest` is refused. Recover the cluster from one of them. To keep its \
-                 present data instead, move all backups without -{}- in their names elsewhere.",
-                self.history
-            )
+            "etcd does not continue its earlier backups, as after an empty bootstrap. They are \
+             kept, and `latest` is refused. To keep the present data, as for a cluster that was \
+             created again, set a new s3.prefix or directory for the schedule, and apply. If the \
+             data was lost instead, and the cluster still has its secrets, recover it with \
+             `--from`."
+                .to_owned()
         });
         other_cluster_nodes.chain(dispute).collect()
     }
