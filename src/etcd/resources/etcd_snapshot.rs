@@ -111,7 +111,7 @@ impl EtcdSnapshot {
         let context = ready(&self.0.get())?;
         let mut state = change.planned.clone();
         let storage = &change.config.storage;
-        storage.missing_secrets().require()?;
+        storage.missing_secrets().require().map_err(crate::secrets_hint::add)?;
         let mut to = Place::read(&change.config)?;
         let encryption = match &mut to {
             Place::Host(_, encryption, _) => encryption,

@@ -26,6 +26,7 @@ mod product;
 mod recorded;
 mod remote;
 mod restore;
+mod secrets_hint;
 mod state_index;
 mod x509;
 

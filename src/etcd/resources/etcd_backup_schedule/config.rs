@@ -114,7 +114,7 @@ pub(super) fn require_secrets(
     if updates.iter().all(|update| update.written.is_empty() && !update.replaces_file) {
         return Ok(());
     }
-    secrets::require(config, view, updates)?;
+    secrets::require(config, view, updates).map_err(crate::secrets_hint::add)?;
     check_write_only(config).errors().0.into_iter().next().map_or(Ok(()), Err)
 }
 

@@ -297,7 +297,8 @@ impl EtcdRbac {
         change
             .config
             .missing_passwords(&baseline.steps(&desired), baseline.is_restored)
-            .require()?;
+            .require()
+            .map_err(crate::secrets_hint::add)?;
         let mut private = change.private.clone();
         let mut warnings = Diagnostics::new();
         if baseline.is_creation || baseline.is_restored || !baseline.steps(&desired).is_empty() {
