@@ -56,9 +56,20 @@ code=0
 "$@" 2>&1 | tee "$scratch/output" || code=$?
 printf '\n::%s::\n' "$token"
 
-# No text can end an indented code block. Markdown also ends a line at a carriage return. A summary holds at most 1 MiB.
+# A summary holds at most 1 MiB. changes.sh starts with its result, and nightly.sh ends with it.
+excerpt() {
+  if [ "$(wc -c <"$1")" -le 800000 ] && [ "$(wc -l <"$1")" -le 20000 ]; then
+    cat "$1"
+  else
+    head -c 400000 "$1" | sed -n 1,10000p
+    printf '\n[The middle is omitted.]\n'
+    tail -c 400000 "$1" | tail -n 10000
+  fi
+}
+
+# No text can end an indented code block. Markdown also ends a line at a carriage return.
 {
-  printf 'Exit code %s. The log has the whole output, which ends with:\n\n' "$code"
-  tail -c 900000 "$scratch/output" | tr -d '\r' | tail -n 20000 | sed 's/^/    /'
+  printf 'Exit code %s. The log has the whole output.\n\n' "$code"
+  excerpt "$scratch/output" | tr -d '\r' | sed 's/^/    /'
 } >>"$GITHUB_STEP_SUMMARY"
 exit "$code"

@@ -2,19 +2,11 @@
 # Plans all units below the current directory without changing anything. The last lines list the problems of each unit, and the
 # command to run. Exits with code 0 if there is no problem, 2 if there is one, and 1 if a unit could not be planned. Requires
 # jq.
-for program in terragrunt jq; do
-  command -v "$program" >/dev/null || {
-    echo "$program is not on the PATH. No unit was checked."
-    exit 1
-  }
-done
-plans=$(mktemp -d) || exit 1 # Plans contain secrets.
-trap 'rm -rf "$plans"' EXIT
-mkdir "$plans/units"
-
-terragrunt run --all --non-interactive --queue-ignore-errors --json-out-dir "$plans/units" \
-  --report-file "$plans/report.json" --report-format json plan -- -detailed-exitcode -no-color
-code=$?
+# shellcheck source-path=SCRIPTDIR disable=SC2016
+. "$(dirname "$0")/common/units/plan-units.sh"
+has_failed=false
+# shellcheck disable=SC2119
+plan_units || has_failed=true
 [ -s "$plans/report.json" ] || exit 1
 
 # For a unit whose plan failed, each error with its explanation, or the whole output if there is none.
@@ -26,15 +18,15 @@ failed='
   | [$output | split("\n *Error: "; "")[1:][] | split("\n\n") | map(select(is_source | not) | words | select(. != ""))[:2] | join(": ")] as $errors
   | {unit: .Name, command: "plan", problems: [$errors[] // ($output | words)]}'
 
-# For other units, each status other than ready, each drift, each problem of a resource or a Talos node, a wrong root_fingerprint,
-# and each other change.
+# For other units, each status other than ready, each drift and each problem of this provider's resources, each problem of a Talos
+# node, a wrong root_fingerprint, and each other change.
 planned='
-  [.prior_state.values.root_module // {} | recurse(.child_modules[]?) | .resources[]?.values] as $objects
+  [.prior_state.values.root_module // {} | recurse(.child_modules[]?) | .resources[]? | select(is_ours).values] as $objects
   | [$objects[].status? | strings | select(. != "ready")] as $statuses
   | [.checks[]? | select(.address.to_display == "check.nodes") | .instances[]?.problems[]?.message | split("\n")[1:][]] as $nodes
   | [.checks[]? | select(.address.to_display == "check.root_fingerprint") | .instances[]?.problems[]?.message] as $roots
   | [.resource_changes[]? | select(.change.actions - ["no-op", "read"] != [])] as $changes
-  | [$changes[] | select(.change.before.drift | length == 0).address] as $unapplied
+  | [$changes[] | select((is_ours | not) or (.change.before.drift | length == 0)).address] as $unapplied
   | {unit: $unit, command: (if $changes == [] then "plan" else "apply" end), problems: [
       ($statuses | sort_by(test("quorum") | not)[]),
       $objects[].drift[]?,
@@ -50,13 +42,8 @@ summary='
   | "\n\(.unit): (cd \(.unit) && terragrunt \(.command))", "  - \(.problems | once[])"'
 
 jq "$failed" "$plans/report.json" >"$plans/problems" || exit 1
-find "$plans/units" -name tfplan.json | while read -r plan; do
-  jq --arg unit "$(dirname "${plan#"$plans"/units/}")" "$planned" "$plan" || exit 1
-done >>"$plans/problems" || exit 1
+read_plans "$planned" >>"$plans/problems" || exit 1
 wrong=$(jq --slurp --raw-output "$summary" "$plans/problems") || exit 1
 [ -n "$wrong" ] && printf '%s\n' "$wrong"
-case "$code" in
-0 | 2) ;;
-*) exit 1 ;;
-esac
+! $has_failed || exit 1
 [ -z "$wrong" ] || exit 2

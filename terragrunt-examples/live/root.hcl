@@ -5,7 +5,6 @@ terragrunt_version_constraint = ">= 1.0.0"
 locals {
   live = dirname(find_in_parent_folders("root.hcl"))
 
-  credentials = read_terragrunt_config("${local.live}/common/credentials.hcl").locals
   environment = read_terragrunt_config("${local.live}/common/environment.hcl").locals
 
   # Local state is never stored in .terragrunt-cache, which may be deleted at any time.
@@ -19,8 +18,29 @@ locals {
   is_encrypted = lookup(local.state, "encrypt", local.state.endpoint == "")
 
   unit      = trimprefix(get_terragrunt_dir(), "${local.live}/")
-  files     = concat(["state", "ssh"], startswith(local.unit, "etcd/") ? ["etcd", local.unit] : ["clusters", "install-schematic", "proxmox"])
+  is_etcd   = startswith(local.unit, "etcd/")
+  files     = concat(["state", "ssh"], local.is_etcd ? ["etcd", local.unit] : ["clusters", "install-schematic", "proxmox"])
   overrides = flatten([for file in local.files : lookup(local.environment.notes, file, [])])
+
+  # HCL has no function that raises an error, but a failed conversion prints its argument.
+  names   = read_terragrunt_config("${local.live}/common/units/names.hcl").locals
+  checked = concat(["modules", "state"], local.is_etcd ? [] : ["install-schematic", "ipv6-prefixes", "proxmox", "versions"])
+  refusal = [
+    for file in local.checked : [
+      for name in local.names.unused[file] :
+      tobool("Nothing was run. In common/${file}.hcl, ${name} is not supported. Supported settings: ${join(", ", local.names.files[file])}.")
+    ]
+  ]
+
+  # Reading credentials.hcl may need the SOPS key. Add your own units here if they use Proxmox.
+  proxmox_units = ["artifacts/registry", "clusters/[^/]+/compute", "common/[^/]+"]
+  uses_proxmox = alltrue([
+    can(regex("^(${join("|", local.proxmox_units)})$", local.unit)),
+    contains(get_terraform_commands_that_need_vars(), get_terraform_command()),
+  ])
+  credentials = merge([
+    for file in ["${local.live}/common/credentials.hcl"] : read_terragrunt_config(file).locals.environment if local.uses_proxmox
+  ]...)
 }
 
 remote_state {
@@ -83,7 +103,7 @@ terraform {
   # Secrets are passed in the environment to keep them out of files and plans.
   extra_arguments "credentials" {
     commands = get_terraform_commands_that_need_vars()
-    env_vars = local.credentials.environment
+    env_vars = local.credentials
   }
 
   # Disable the shared plugin cache. One unit's first init briefly removes a provider that another unit is using, which then

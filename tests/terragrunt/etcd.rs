@@ -16,6 +16,7 @@ use crate::{
     values::inputs,
 };
 
+const GUIDE: &str = "docs/guides/terragrunt.md";
 const README: &str = "terragrunt-examples/live/etcd/README.md";
 
 /// No user has its identity.
@@ -277,6 +278,7 @@ fn a_shared_default_meets_one_member(site: &Site, tree: &Tree) -> Outcome {
 }
 
 mod soak {
+    mod guide;
     mod own_ca;
     mod readme;
     mod recovery;

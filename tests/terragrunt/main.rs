@@ -10,6 +10,7 @@ mod delivery;
 mod etcd;
 mod extension;
 mod layout;
+mod login;
 mod shared_settings;
 mod soak;
 mod talos;

@@ -127,6 +127,11 @@ impl Tree {
         self.environment.retain(|(known, _)| known != name);
     }
 
+    /// The provider, which is also the command-line tool.
+    pub(crate) fn provider_binary(&self) -> &Path {
+        &self.provider.binary
+    }
+
     /// A path below `live`.
     pub(crate) fn live(&self, path: &str) -> PathBuf {
         self.directory.path().join("live").join(path)

@@ -19,7 +19,7 @@ jobs:
         with:
           persist-credentials: false
       - name: Preview the etcd units
-        run: bash "$GITHUB_WORKSPACE/.github/run.sh" env ETCD_READ_ONLY=true terragrunt run --all plan -- -refresh=false
+        run: bash "$GITHUB_WORKSPACE/.github/run.sh" env ETCD_READ_ONLY=true "$GITHUB_WORKSPACE/live/changes.sh" --full -refresh=false
         working-directory: ${{ contains(vars.UNITS_DIRECTORY, 'live/etcd') && vars.UNITS_DIRECTORY || 'live/etcd' }}
         env:
           VARIABLES: ${{ toJSON(vars) }}
@@ -27,9 +27,10 @@ jobs:
           AWS_SECRET_ACCESS_KEY: ${{ secrets.AWS_SECRET_ACCESS_KEY }}
 
   talos:
-    # The code of the pull request can read the administrators' secrets in these states. Require a reviewer for this environment.
+    # The code of the pull request can read the administrators' secrets in these states. Set PLAN_TALOS only if this environment
+    # requires a reviewer.
     environment: plan
-    if: ${{ github.event.pull_request.head.repo.full_name == github.repository && !contains(vars.UNITS_DIRECTORY, 'live/etcd') }}
+    if: ${{ vars.PLAN_TALOS == 'true' && github.event.pull_request.head.repo.full_name == github.repository && !contains(vars.UNITS_DIRECTORY, 'live/etcd') }}
     runs-on: self-hosted
     timeout-minutes: 30
     steps:
@@ -37,7 +38,7 @@ jobs:
         with:
           persist-credentials: false
       - name: Plan the other units
-        run: bash "$GITHUB_WORKSPACE/.github/run.sh" env 'TG_FILTER=!./etcd/**' terragrunt run --all plan
+        run: bash "$GITHUB_WORKSPACE/.github/run.sh" env 'TG_FILTER=!./etcd/**' "$GITHUB_WORKSPACE/live/changes.sh" --full
         working-directory: ${{ vars.UNITS_DIRECTORY || 'live' }}
         env:
           VARIABLES: ${{ toJSON(vars) }}

@@ -8,6 +8,14 @@ variable "backup" {
   }
 }
 
+variable "secret_access_keys" {
+  description = "Secret access keys by their access key ID, for the blocks of backup whose secret is not in backup_secrets. Unused ones are ignored."
+  type        = map(string)
+  default     = {}
+  nullable    = false
+  ephemeral   = true
+}
+
 variable "backup_secrets" {
   description = "The write-only arguments of backup by path, such as \"s3.secret_access_key\". Set backup.secrets_version with them."
   type        = map(string)
@@ -61,7 +69,7 @@ resource "etcd_backup_schedule" "this" {
       server_side_encryption = try(s3.value.server_side_encryption, null)
       sse_kms_key_id         = try(s3.value.sse_kms_key_id, null)
       access_key_id          = try(s3.value.access_key_id, null)
-      secret_access_key      = lookup(var.backup_secrets, "s3.secret_access_key", null)
+      secret_access_key      = lookup(var.backup_secrets, "s3.secret_access_key", try(var.secret_access_keys[s3.value.access_key_id], null))
     }
   }
 
@@ -69,7 +77,7 @@ resource "etcd_backup_schedule" "this" {
     for_each = try(local.backup.kms_credentials[*], [])
     content {
       access_key_id     = try(kms_credentials.value.access_key_id, null)
-      secret_access_key = lookup(var.backup_secrets, "kms_credentials.secret_access_key", null)
+      secret_access_key = lookup(var.backup_secrets, "kms_credentials.secret_access_key", try(var.secret_access_keys[kms_credentials.value.access_key_id], null))
     }
   }
 
@@ -92,7 +100,7 @@ resource "etcd_backup_schedule" "this" {
       monthly           = try(retention.value.monthly, null)
       delete_versions   = try(retention.value.delete_versions, null)
       access_key_id     = try(retention.value.access_key_id, null)
-      secret_access_key = lookup(var.backup_secrets, "retention.secret_access_key", null)
+      secret_access_key = lookup(var.backup_secrets, "retention.secret_access_key", try(var.secret_access_keys[retention.value.access_key_id], null))
     }
   }
 
@@ -103,13 +111,13 @@ resource "etcd_backup_schedule" "this" {
       schedule          = try(rehearsal.value.schedule, null)
       access_key_id     = try(rehearsal.value.access_key_id, null)
       identity          = lookup(var.backup_secrets, "rehearsal.identity", null)
-      secret_access_key = lookup(var.backup_secrets, "rehearsal.secret_access_key", null)
+      secret_access_key = lookup(var.backup_secrets, "rehearsal.secret_access_key", try(var.secret_access_keys[rehearsal.value.access_key_id], null))
 
       dynamic "kms_credentials" {
         for_each = try(rehearsal.value.kms_credentials[*], [])
         content {
           access_key_id     = try(kms_credentials.value.access_key_id, null)
-          secret_access_key = lookup(var.backup_secrets, "rehearsal.kms_credentials.secret_access_key", null)
+          secret_access_key = lookup(var.backup_secrets, "rehearsal.kms_credentials.secret_access_key", try(var.secret_access_keys[kms_credentials.value.access_key_id], null))
         }
       }
     }

@@ -29,6 +29,7 @@ module "wave_1" {
   restore_identity   = var.restore_identity
   restore_passphrase = var.restore_passphrase
   backup_secrets     = var.backup_secrets
+  secret_access_keys = var.secret_access_keys
   restore_secrets    = var.restore_secrets
   snapshot_secrets   = var.snapshot_secrets
   rbac_passwords     = var.rbac_passwords
@@ -42,6 +43,7 @@ module "wave_2" {
   restore_identity   = var.restore_identity
   restore_passphrase = var.restore_passphrase
   backup_secrets     = var.backup_secrets
+  secret_access_keys = var.secret_access_keys
   restore_secrets    = var.restore_secrets
   snapshot_secrets   = var.snapshot_secrets
   rbac_passwords     = var.rbac_passwords
@@ -56,6 +58,7 @@ module "wave_3" {
   restore_identity   = var.restore_identity
   restore_passphrase = var.restore_passphrase
   backup_secrets     = var.backup_secrets
+  secret_access_keys = var.secret_access_keys
   restore_secrets    = var.restore_secrets
   snapshot_secrets   = var.snapshot_secrets
   rbac_passwords     = var.rbac_passwords

@@ -36,6 +36,14 @@ variable "restore_identity" {
   ephemeral   = true
 }
 
+variable "secret_access_keys" {
+  description = "The secret_access_keys of the etcd-cluster module, for all clusters."
+  type        = map(string)
+  default     = {}
+  nullable    = false
+  ephemeral   = true
+}
+
 variable "backup_secrets" {
   description = "The backup_secrets of the etcd-cluster module, by cluster name."
   type        = map(map(string))

@@ -69,7 +69,7 @@ resource "etcd_backup_schedule" "this" {
       server_side_encryption = try(s3.value.server_side_encryption, null)
       sse_kms_key_id         = try(s3.value.sse_kms_key_id, null)
       access_key_id          = try(s3.value.access_key_id, null)
-      secret_access_key      = lookup(var.backup_secrets, "s3.secret_access_key", null)
+      secret_access_key      = lookup(var.backup_secrets, "s3.secret_access_key", try(var.secret_access_keys[s3.value.access_key_id], null))
     }
   }
 
@@ -77,7 +77,7 @@ resource "etcd_backup_schedule" "this" {
     for_each = try(local.backup.kms_credentials[*], [])
     content {
       access_key_id     = try(kms_credentials.value.access_key_id, null)
-      secret_access_key = lookup(var.backup_secrets, "kms_credentials.secret_access_key", null)
+      secret_access_key = lookup(var.backup_secrets, "kms_credentials.secret_access_key", try(var.secret_access_keys[kms_credentials.value.access_key_id], null))
     }
   }
 
@@ -100,7 +100,7 @@ resource "etcd_backup_schedule" "this" {
       monthly           = try(retention.value.monthly, null)
       delete_versions   = try(retention.value.delete_versions, null)
       access_key_id     = try(retention.value.access_key_id, null)
-      secret_access_key = lookup(var.backup_secrets, "retention.secret_access_key", null)
+      secret_access_key = lookup(var.backup_secrets, "retention.secret_access_key", try(var.secret_access_keys[retention.value.access_key_id], null))
     }
   }
 

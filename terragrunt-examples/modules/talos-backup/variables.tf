@@ -23,6 +23,14 @@ locals {
   ]
 }
 
+variable "secret_access_keys" {
+  description = "Secret access keys by their access key ID, for the blocks of backup whose secret is not in backup_secrets. Unused ones are ignored."
+  type        = map(string)
+  default     = {}
+  nullable    = false
+  ephemeral   = true
+}
+
 variable "backup_secrets" {
   description = "The write-only arguments of backup by path, such as \"s3.secret_access_key\". Set backup.secrets_version with them."
   type        = map(string)

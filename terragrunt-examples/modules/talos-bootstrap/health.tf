@@ -14,6 +14,18 @@ locals {
     ]
   ]
   uncompared = [for name in local.awaited : "${name} is unreachable, and was not compared" if length(local.adopted) > 0]
+
+  # A rollout repairs drift by itself. A node's identity must not be changed back unawares.
+  repair_commands = {
+    for name, needs_reboot in local.needs_reboot :
+    name => "terragrunt apply ${needs_reboot ? "-var reboot_node=${name} " : ""}-replace='talos_machine_configuration_apply.update[\"${name}\"]'"
+  }
+  repairs = {
+    for name, paths in local.differences : name => (
+      length(setintersection(paths, local.identity)) > 0 ? ". Make config generate the node's identity settings" :
+      var.rolling_upgrades ? "" : ". To repair it, run ${local.repair_commands[name]}"
+    )
+  }
   drift = [
     [for move in local.moves : "${move.name} runs ${move.product} ${move.running}, not ${move.desired}"],
     [
@@ -21,7 +33,7 @@ locals {
       if try(ids.running != ids.desired, false)
     ],
     [
-      for name, paths in local.differences : "${name} differs from its configuration in ${join(", ", paths)}"
+      for name, paths in local.differences : "${name} differs from its configuration in ${join(", ", paths)}${local.repairs[name]}"
       if length(paths) > 0 && lookup(var.observation.was_applied, name, false)
     ],
   ]

@@ -34,13 +34,6 @@ locals {
     [for move in local.refused_downgrades : "To configure only the new VMs, apply with -target=talos_machine_configuration_apply.node." if local.is_replacing],
   )
 
-  # With other values, a node would leave its cluster, or etcd would lose its quorum.
-  identity = [
-    "cluster.aescbcEncryptionSecret", "cluster.aggregatorCA", "cluster.ca", "cluster.clusterName", "cluster.controlPlane.endpoint",
-    "cluster.etcd.advertisedSubnets", "cluster.etcd.ca", "cluster.etcd.listenSubnets", "cluster.id", "cluster.network.dnsDomain",
-    "cluster.network.podSubnets", "cluster.network.serviceSubnets", "cluster.secret", "cluster.secretboxEncryptionSecret",
-    "cluster.serviceAccount", "cluster.token", "machine.ca", "machine.kubelet.nodeIP", "machine.token", "machine.type",
-  ]
   conflicts = {
     for name in local.adopted : name => concat(
       sort(setintersection(local.identity, lookup(local.differences, name, []))),
@@ -75,7 +68,7 @@ locals {
   is_blind = var.health_checks && var.observation.failure != "" && length(var.observation.unchanged) < length(var.observation.was_applied)
   refusals = distinct(concat(
     local.is_blind ? ["The nodes cannot be compared with their new configurations, because ${var.observation.failure}."] : [],
-    local.version_refusals, local.adoption_refusals, local.member_refusals,
+    local.version_refusals, local.identity_refusals, local.adoption_refusals, local.member_refusals,
     [for name, action in local.actions : "The configuration of ${name} is ${local.observed[name].change}" if action.is_rejected && !action.upgrades],
   ))
 }

@@ -1,5 +1,5 @@
 variable "settings" {
-  description = "The shared and the cluster's own [settings](../settings), whole. The module refuses their mistakes, and reads network.ipv6, backup and drain_timeout."
+  description = "The shared and the cluster's own [settings](../settings), whole. The module refuses their mistakes, and reads network.ipv6, backup, drain_timeout and allow_identity_change."
   type        = any
   default     = null
 }

@@ -100,6 +100,12 @@ variable "drain_timeout" {
   default     = null
 }
 
+variable "allow_identity_change" {
+  description = "Allows one change of the settings that identify the cluster, such as its endpoint. The plan that refuses the change prints the value."
+  type        = string
+  default     = null
+}
+
 variable "skip_snapshot" {
   description = "Whether to upgrade without the snapshot that a cluster with the setting backup takes first."
   type        = bool
@@ -108,7 +114,7 @@ variable "skip_snapshot" {
 }
 
 variable "backup_secrets_file" {
-  description = "Path of a file that sets backup_secrets of talos-backup, for that snapshot."
+  description = "Path of a file that sets backup_secrets of talos-backup, for that snapshot. A common.tfvars beside it can set secret_access_keys."
   type        = string
   default     = ""
   nullable    = false

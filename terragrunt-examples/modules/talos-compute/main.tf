@@ -59,9 +59,11 @@ resource "proxmox_virtual_environment_vm" "node" {
     type = "l26"
   }
 
-  # Requires the qemu-guest-agent extension in the image. Without it, the provider waits until it times out.
+  # Requires the qemu-guest-agent extension in the image. Each refresh waits for the agent's addresses, which nothing uses, so
+  # the default timeout of 15 minutes would delay the replacement of a hung VM.
   agent {
     enabled = true
+    timeout = "5s"
   }
 
   cpu {

@@ -42,8 +42,9 @@ output "kubernetes_version" {
 }
 
 output "upgrade_commands" {
-  description = "Commands that upgrade the nodes one at a time, for a cluster without rolling_upgrades. Run them before you apply these configurations."
+  description = "Commands that upgrade the nodes one at a time, for a cluster without rolling_upgrades. Run them in config, before you apply these configurations. With the setting backup, the first takes one."
   value = concat(
+    can(module.settings[0].variables.backup.nodes) ? ["(cd ../backup && terragrunt state pull | terraform-provider-etcd backup --state -)"] : [],
     [for name, node in module.plan.nodes : "talosctl upgrade --nodes ${node.address} --image ${local.cluster.installer_image}"],
     ["talosctl upgrade-k8s --nodes ${[for node in module.plan.nodes : node.address if node.role == "controlplane"][0]} --to ${coalesce(local.kubernetes_version, "?")}"],
   )

@@ -1,5 +1,6 @@
 //! The examples in a team's repository: modules from git, shared state, the provider cache and CI.
 
+mod changes;
 mod git_source;
 mod provider_cache;
 mod state;

@@ -70,6 +70,7 @@ fn the_etcd_jobs_get_no_other_secret() -> Outcome {
             text.split(' ').filter_map(|word| word.strip_prefix("secrets.")).collect();
         assert_eq!(secrets, [&of_state, others].concat());
     }
+    assert!(job("plan/talos")?.contains("if: ${{ vars.PLAN_TALOS == 'true' && "));
     assert_eq!(environment(&job("plan/talos")?), environment(&job("drift/talos")?));
     Ok(())
 }
@@ -125,6 +126,7 @@ fn a_change_is_shown_as_text_and_fails_the_drift_job_until_it_is_applied() -> Ou
     let (inert, _) = rest.split_once(&format!("\n::{token}::\n")).ok_or(rest)?;
     assert!(inert.contains("::error::forged"), "{log}");
     let (_, block) = summary.split_once("\n\n").ok_or("a summary")?;
+    assert!(block.starts_with("    unit:\n      create terraform_data.text\n"), "{summary}");
     assert!(block.contains("<img src=x>"), "{summary}");
     assert!(block.lines().all(|line| line.starts_with("    ")), "{summary}");
     assert_eq!(fs::read_to_string(tree.live("../key"))?, format!("{KEY}\n"));

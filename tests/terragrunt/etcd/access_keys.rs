@@ -1,6 +1,6 @@
 //! Clusters and CAs that have their own access keys for the bucket.
 
-use std::fs;
+use std::{error::Error, fs};
 
 use serde_json::{Value as Json, json};
 use tests::{Outcome, page::code};
@@ -62,5 +62,39 @@ fn a_ca_with_its_own_bucket_inherits_nothing_of_the_shared_one() -> Outcome {
         fs::write(tree.live("etcd/ca/ca.hcl"), content)?;
         assert_eq!(inputs(&tree, "etcd/ca")?["backup"]["s3"], expected);
     }
+    Ok(())
+}
+
+#[test]
+fn the_shared_file_serves_only_the_blocks_with_its_access_key() -> Outcome {
+    let mut tree = with_shared_keys()?;
+    let nodes = r#"nodes = { 1 = { host = "127.0.0.1", port = 1, address = "192.0.2.1" } }"#;
+    let settings = format!("locals {{\n{nodes}\nbackup = {{ {nodes} }}");
+    tree.edit("etcd/ca/ca.hcl", "locals {", &settings)?;
+    fs::remove_file(tree.state("etcd/ca"))?;
+    let share = |tree: &Tree, content: &str| -> Outcome {
+        let script = format!(
+            "umask 077; mkdir -p ~/.config/etcd-secrets; echo '{content}' \
+             >~/.config/etcd-secrets/common.tfvars"
+        );
+        tree.shell("", &script)?.expect_ok();
+        Ok(())
+    };
+    let lacks_secret = |tree: &Tree| -> Result<bool, Box<dyn Error>> {
+        let plan = tree.terragrunt("etcd/ca", &["plan", "-no-color"])?;
+        plan.expect_ok();
+        Ok(plan.text.contains("s3.secret_access_key is not set"))
+    };
+    assert!(lacks_secret(&tree)?);
+    // The CA has no retention block.
+    share(&tree, r#"secret_access_keys = { shared-upload = "a", shared-retention = "b" }"#)?;
+    assert!(!lacks_secret(&tree)?);
+    tree.set("ETCD_BACKUP_ACCESS_KEY_ID", "own");
+    assert!(lacks_secret(&tree)?);
+
+    share(&tree, "backup_secrets = {}")?;
+    let plan = tree.terragrunt("etcd/ca", &["plan"])?;
+    assert!(!plan.is_ok(), "{plan}");
+    plan.expect_output("may set only secret_access_keys");
     Ok(())
 }

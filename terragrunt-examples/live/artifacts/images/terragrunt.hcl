@@ -7,7 +7,7 @@ locals {
   overrides = read_terragrunt_config("../../common/environment.hcl").locals.overrides
   versions  = read_terragrunt_config("../../common/versions.hcl").locals
   schematic = merge(read_terragrunt_config("../../common/install-schematic.hcl").locals, local.overrides["install-schematic"])
-  ssh       = merge(read_terragrunt_config("../../common/ssh.hcl").locals, local.overrides["ssh"])
+  ssh       = read_terragrunt_config("../../common/units/ssh.hcl").locals
   is_imager = local.schematic.mode == "imager"
 
   # install_system_extensions may contain image references, in which case one list serves both modes.
@@ -16,18 +16,20 @@ locals {
 
 terraform {
   source = format(read_terragrunt_config("../../common/units/source.hcl").locals.pattern, "talos-images")
+
+  extra_arguments "login" {
+    commands = get_terraform_commands_that_need_vars()
+    env_vars = { TF_VAR_login = jsonencode({ ssh = local.ssh.settings }) }
+  }
 }
 
 generate "provider" {
   path      = "provider.tf"
   if_exists = "overwrite_terragrunt"
   contents  = <<-EOF
+    ${local.ssh.variable}
     provider "etcd" {
-      ssh {
-        user             = ${jsonencode(local.ssh.user)}
-        private_key_file = ${jsonencode(local.ssh.private_key_file)}
-        known_hosts_file = ${jsonencode(local.ssh.known_hosts_file)}
-      }
+      ${indent(2, local.ssh.block)}
     }
   EOF
 }

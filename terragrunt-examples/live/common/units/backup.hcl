@@ -3,7 +3,7 @@
 locals {
   common  = find_in_parent_folders("common")
   index   = read_terragrunt_config("${local.common}/units/cluster-index.hcl").locals
-  ssh     = merge(read_terragrunt_config("${local.common}/ssh.hcl").locals, local.index.overrides.ssh)
+  ssh     = read_terragrunt_config("${local.common}/units/ssh.hcl").locals
   state   = merge(read_terragrunt_config("${local.common}/state.hcl").locals, local.index.overrides.state)
   unit    = basename(dirname(find_in_parent_folders("cluster.hcl")))
   own     = read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals
@@ -11,13 +11,17 @@ locals {
 
   # The workflows log in as the schedule's read_only_user.
   read_only_key = get_env("TG_BACKUP_SSH_KEY_FILE", "")
-  login = merge(local.ssh, local.read_only_key == "" ? {} : {
-    user             = try(local.own.backup.read_only_user, local.index.shared.backup.read_only_user, local.ssh.user)
+  read_only_ssh = merge(local.ssh.settings, {
+    user             = try(local.own.backup.read_only_user, local.index.shared.backup.read_only_user, local.ssh.settings.user, null)
     private_key_file = local.read_only_key
   })
+  login = local.read_only_key == "" ? jsonencode({ ssh = local.ssh.settings }) : jsonencode({ ssh = local.read_only_ssh, read_only = true })
 
-  secrets_file = "${local.index.secrets_directory}/${local.unit}.tfvars"
-  state_name   = "${local.state.endpoint}/${local.state.bucket}/clusters/${local.unit}/backup"
+  secret_files = [for name in ["common", local.unit] : "${local.index.secrets_directory}/${name}.tfvars"]
+  described    = [for file in local.secret_files : fileexists(file) ? file : "${file}, which does not exist"]
+  secrets_hint = "Shared access keys belong in secret_access_keys of ${local.described[0]}. Other secrets belong in ${local.described[1]}."
+
+  state_name = "${local.state.endpoint}/${local.state.bucket}/clusters/${local.unit}/backup"
 }
 
 terraform {
@@ -25,12 +29,13 @@ terraform {
 
   extra_arguments "secrets" {
     commands           = get_terraform_commands_that_need_vars()
-    optional_var_files = [local.secrets_file]
+    optional_var_files = local.secret_files
+    env_vars           = { ETCD_SECRETS_HINT = local.secrets_hint, TF_VAR_login = local.login }
   }
 
   before_hook "prepare" {
     commands = local.index.generating_commands
-    execute  = ["sh", "../settings/scripts/prepare-talos.sh", local.index.refuses_destroy ? local.unit : "", local.secrets_file]
+    execute  = concat(["sh", "../settings/scripts/prepare-talos.sh", local.index.refuses_destroy ? local.unit : ""], local.secret_files)
   }
 }
 
@@ -54,15 +59,12 @@ generate "provider" {
   path      = "provider.tf"
   if_exists = "overwrite_terragrunt"
   contents  = <<-EOF
+    ${local.ssh.variable}
     provider "etcd" {
       state_name = ${local.state.bucket == "" ? "null" : "join(\"/\", [${jsonencode(local.state_name)}, terraform.workspace])"}
-      read_only  = ${local.read_only_key == "" ? "null" : "true"}
+      read_only  = try(local.login.read_only, null)
 
-      ssh {
-        user             = ${jsonencode(local.login.user)}
-        private_key_file = ${jsonencode(local.login.private_key_file)}
-        known_hosts_file = ${jsonencode(local.login.known_hosts_file)}
-      }
+      ${indent(2, local.ssh.block)}
     }
   EOF
 }

@@ -4,16 +4,19 @@ locals {
   common = find_in_parent_folders("common")
   unit   = basename(get_terragrunt_dir())
   index  = read_terragrunt_config("${local.common}/units/etcd-index.hcl").locals
-  ssh    = merge(read_terragrunt_config("${local.common}/ssh.hcl").locals, local.index.overrides.ssh)
+  ssh    = read_terragrunt_config("${local.common}/units/ssh.hcl").locals
   state  = merge(read_terragrunt_config("${local.common}/state.hcl").locals, local.index.overrides.state)
   etcd = merge(
     { download_mirror = "", secrets_directory = "${get_env("HOME", "")}/.config/etcd-secrets" },
     local.index.settings.shared, local.index.overrides.etcd,
   )
 
-  # Only the paths of these files are passed on. restore.tfvars applies to all clusters, and ca-restore.tfvars to all CAs.
+  # Only the paths of these files are passed on. common.tfvars applies to all units, restore.tfvars to all clusters, and
+  # ca-restore.tfvars to all CAs.
   is_ca        = contains(keys(local.index.settings.cas), local.unit)
-  secret_files = [for name in [local.is_ca ? "ca-restore" : "restore", local.unit] : "${local.etcd.secrets_directory}/${name}.tfvars"]
+  secret_files = [for name in ["common", local.is_ca ? "ca-restore" : "restore", local.unit] : "${local.etcd.secrets_directory}/${name}.tfvars"]
+  described    = [for file in local.secret_files : fileexists(file) ? file : "${file}, which does not exist"]
+  secrets_hint = "Shared access keys belong in secret_access_keys of ${local.described[0]}. Other secrets belong in ${local.described[2]}."
 
   # With this name, an apply resumes what a cancelled job has created but not saved. A local path would not identify a state.
   state_name = "${local.state.endpoint}/${local.state.bucket}${trimprefix(get_terragrunt_dir(), dirname(local.common))}"
@@ -23,6 +26,10 @@ terraform {
   extra_arguments "secrets" {
     commands           = get_terraform_commands_that_need_vars()
     optional_var_files = local.secret_files
+    env_vars = {
+      ETCD_SECRETS_HINT = local.secrets_hint
+      TF_VAR_login      = jsonencode({ ssh = local.ssh.settings })
+    }
   }
 
   before_hook "prepare" {
@@ -35,14 +42,11 @@ generate "provider" {
   path      = "provider.tf"
   if_exists = "overwrite_terragrunt"
   contents  = <<-EOF
+    ${local.ssh.variable}
     provider "etcd" {
       state_name = ${local.state.bucket == "" ? "null" : "join(\"/\", [${jsonencode(local.state_name)}, terraform.workspace])"}
 
-      ssh {
-        user             = ${jsonencode(local.ssh.user)}
-        private_key_file = ${jsonencode(local.ssh.private_key_file)}
-        known_hosts_file = ${jsonencode(local.ssh.known_hosts_file)}
-      }
+      ${indent(2, local.ssh.block)}
       download {
         mirror = ${local.etcd.download_mirror == "" ? "null" : jsonencode(local.etcd.download_mirror)}
       }

@@ -39,6 +39,12 @@ variable "restore_identity" {
   ephemeral   = true
 }
 
+variable "secret_access_keys" {
+  description = "The secret_access_keys of the etcd-cluster module, for all clusters."
+  type        = map(string)
+  ephemeral   = true
+}
+
 variable "backup_secrets" {
   description = "The backup_secrets of the etcd-cluster module, by cluster name."
   type        = map(map(string))
@@ -80,6 +86,7 @@ module "cluster" {
   issuer_password           = merge({ (each.key) = var.issuer_password }, var.issuer_passwords)[each.key]
   restore_identity          = var.restore_identity
   restore_passphrase        = var.restore_passphrase
+  secret_access_keys        = var.secret_access_keys
   backup_secrets            = lookup(var.backup_secrets, each.key, {})
   restore_secrets           = lookup(var.restore_secrets, each.key, {})
   snapshot_secrets          = lookup(var.snapshot_secrets, each.key, {})

@@ -109,9 +109,13 @@ locals {
   )
 }
 
+locals {
+  shared_backup_name = local.is_ca ? "ca_backup" : "backup"
+}
+
 check "backups" {
   assert {
-    condition     = local.is_ca || local.has_backup || try(local.own.backup == null, false)
-    error_message = "etcd/${local.unit} has no backups. Set backup.recipients or backup.kms_key_id in common/etcd.hcl."
+    condition     = local.has_backup || try(local.own.backup == null, false)
+    error_message = "etcd/${local.unit} has no backups. Set ${local.shared_backup_name}.recipients or ${local.shared_backup_name}.kms_key_id in common/etcd.hcl."
   }
 }

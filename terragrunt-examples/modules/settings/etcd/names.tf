@@ -20,7 +20,7 @@ locals {
     ]
     secret = [
       "backup_secrets", "import_key", "issuer_password", "rbac_passwords", "restore_identity", "restore_passphrase",
-      "restore_secrets", "snapshot_secrets",
+      "restore_secrets", "secret_access_keys", "snapshot_secrets",
     ]
 
     # Shared settings that a CA inherits too, and those that exist only in common/etcd.hcl.

@@ -17,8 +17,8 @@ locals {
   required = ["cluster_name", "cluster_id", "controlplanes", "workers", "proxmox_nodes", "storage_default", "network"]
   switches = ["bgp", "firewall", "health_checks", "rolling_upgrades"]
   supported = concat(local.required, local.switches, [
-    "artifact_overrides", "backup", "config_patches", "controlplane_patches", "drain_timeout", "install_disk", "mesh_interface", "nameservers",
-    "node_overrides", "proxmox_hostnames", "worker_patches",
+    "allow_identity_change", "artifact_overrides", "backup", "config_patches", "controlplane_patches", "drain_timeout", "install_disk",
+    "mesh_interface", "nameservers", "node_overrides", "proxmox_hostnames", "worker_patches",
   ])
   network_required = ["bridge_public", "vlan_public", "public_mtu", "use_sdn"]
   network_defaults = { vlan_public = null, public_mtu = null, bridge_mesh = null, vlan_mesh = null, mesh_mtu = null, ipv6 = true }

@@ -5,9 +5,11 @@ unset TF_CLI_ARGS TF_CLI_ARGS_apply TF_CLI_ARGS_init TF_DATA_DIR TF_PLUGIN_CACHE
 
 take() {
   cp "$SCRIPTS/snapshot.tf" "$SCRIPTS/../../talos-backup/variables.tf" "$work" || return
-  if [ -e "$SECRETS_FILE" ]; then
-    sh "$SCRIPTS/../../settings/scripts/check-secrets.sh" "$SECRETS_FILE" || return
-    cp "$SECRETS_FILE" "$work/secrets.auto.tfvars" || return
+  if [ -n "$SECRETS_FILE" ]; then
+    shared_file=$(dirname "$SECRETS_FILE")/common.tfvars
+    sh "$SCRIPTS/../../settings/scripts/check-secrets.sh" "$shared_file" "$SECRETS_FILE" || return
+    [ ! -e "$shared_file" ] || cp "$shared_file" "$work/common.auto.tfvars" || return
+    [ ! -e "$SECRETS_FILE" ] || cp "$SECRETS_FILE" "$work/secrets.auto.tfvars" || return
   fi
   jq '.nodes |= map_values(select(.role == "controlplane")) | {
     backup: (env.BACKUP | fromjson),

@@ -46,7 +46,7 @@ resource "etcd_snapshot" "this" {
       server_side_encryption = try(s3.value.server_side_encryption, null)
       sse_kms_key_id         = try(s3.value.sse_kms_key_id, null)
       access_key_id          = try(s3.value.access_key_id, null)
-      secret_access_key      = lookup(var.backup_secrets, "s3.secret_access_key", null)
+      secret_access_key      = lookup(var.backup_secrets, "s3.secret_access_key", try(var.secret_access_keys[s3.value.access_key_id], null))
     }
   }
 
@@ -54,7 +54,7 @@ resource "etcd_snapshot" "this" {
     for_each = try(var.backup.kms_credentials[*], [])
     content {
       access_key_id     = try(kms_credentials.value.access_key_id, null)
-      secret_access_key = lookup(var.backup_secrets, "kms_credentials.secret_access_key", null)
+      secret_access_key = lookup(var.backup_secrets, "kms_credentials.secret_access_key", try(var.secret_access_keys[kms_credentials.value.access_key_id], null))
     }
   }
 

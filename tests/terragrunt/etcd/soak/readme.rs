@@ -1,4 +1,4 @@
-//! A tree of 0.5.0 gets literal settings, and follows the everyday procedures of the README.
+//! A tree of 0.5.0 gets literal settings, and follows the everyday procedures of the manual.
 
 use std::fs;
 
@@ -6,7 +6,7 @@ use lab::{HostSpec, Release};
 use tests::{Outcome, cluster::Member};
 
 use crate::{
-    etcd::{README, RECIPIENT, add_units, prepared},
+    etcd::{GUIDE, README, RECIPIENT, add_units, prepared},
     tree::{Tree, replace},
 };
 
@@ -39,12 +39,7 @@ fn a_cluster_is_added_and_the_host_of_the_active_ca_replaced_in_one_run() -> Out
     tree.edit(SHARED, "# backup = {", &format!("backup = {{ recipients = [\"{RECIPIENT}\"] }}"))?;
     expect_quiet_night(&tree)?;
 
-    add_units(
-        &tree,
-        "terragrunt-examples/live/README.md",
-        "### Add an etcd cluster",
-        str::to_owned,
-    )?;
+    add_units(&tree, GUIDE, "## 4. Add a cluster", str::to_owned)?;
     tree.all("etcd", &["apply", "-no-color"])?.expect_ok();
     let locks = |index: usize, key| Member {
         host: &site.hosts()[index],

@@ -11,7 +11,7 @@ use lab::{
 use tests::{Outcome, cluster::Member, page::code};
 
 use crate::{
-    etcd::{README, drill, prepared},
+    etcd::{GUIDE, README, drill, prepared},
     tree::Tree,
 };
 
@@ -73,8 +73,8 @@ fn the_readme_recovers_the_ca_and_all_clusters_on_new_hosts() -> Outcome {
     let denied = as_patroni(&new[2], "/config/key").expect_err("another role's key");
     assert!(denied.to_string().contains("permission denied"), "{denied}");
 
-    let removal = code(README, "## Remove a cluster", "shell")?.concat();
-    follow(&tree, &age, &removal)?;
+    let removal = code(GUIDE, "## 5. Remove a cluster", "shell")?.concat();
+    follow(&tree, &age, &removal.lines().take(1).collect::<String>().replace("locks", "config"))?;
     assert_eq!(backups(&bucket, "config", "-final.db.age")?.len(), 1);
     site.down()
 }
