@@ -207,7 +207,7 @@ fn the_six_jobs_work_as_printed() -> Outcome {
     let quoted = |index: usize| format!("\"{}\"", site.hosts()[index].address());
     reader.edit("../common/etcd.hcl", &quoted(0), &quoted(3))?;
     let replaced = reader.follow(&code(GUIDE, "## 6. Replace", "shell")?.concat())?;
-    for advice in ["member can be replaced", "replace it in nodes", "set active_node"] {
+    for advice in ["member can be replaced", "replace it in nodes", "To fail over"] {
         assert!(!replaced.text.contains(advice), "{advice}: {replaced}");
     }
     let new = member(&site, 3, "events", 2479);
