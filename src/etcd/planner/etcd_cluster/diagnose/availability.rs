@@ -75,14 +75,15 @@ pub(super) fn impact(state: &ClusterState<'_>) -> Impact {
     // A member that SSH does not reach may be part of the quorum.
     let tolerance = Quorum::of(total).spare(healthy).unwrap_or(0);
     if healthy == 0 {
-        return Impact {
-            text: format!("No member of cluster {name} was known to be healthy."),
-            advice: format!(
-                "If most or all of its hosts are lost, run `terraform-provider-etcd doctor \
-                 {name}`, or follow the guide \"Disaster recovery\"."
-            ),
-            ..Impact::default()
-        };
+        let text = format!("No member of cluster {name} was known to be healthy.");
+        if state.desired.has_new_restore() {
+            return Impact { text, ..Impact::default() };
+        }
+        let advice = format!(
+            "If most or all of its hosts are lost, run `terraform-provider-etcd doctor {name}`, \
+             or follow the guide \"Disaster recovery\"."
+        );
+        return Impact { text, advice, ..Impact::default() };
     }
     Impact {
         text: format!(
