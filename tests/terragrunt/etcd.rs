@@ -187,8 +187,9 @@ fn creates_and_destroys_a_ca_and_three_clusters() -> Outcome {
     let config = Member { host: first, cluster: "config", key: "1", port: 2579, other_port: None };
     let status = config.etcdctl(&["auth", "status"])?;
     assert!(status.contains("Authentication Status: true"), "{status}");
-    let backups = first.root_text(&["sh", "-c", "ls /var/lib/etcd/backups/*/*/*/*.db.age"])?;
-    assert_eq!(backups.lines().count(), 3, "{backups}");
+    // A timer may have fired since the first backups.
+    let list = "cd /var/lib/etcd/backups && ls */*/*/*.db.age | cut -d/ -f1 | uniq";
+    assert_eq!(first.root_text(&["sh", "-c", list])?, "config\nevents\nk8s");
     let calendars = first.root_text(&[
         "sh",
         "-c",

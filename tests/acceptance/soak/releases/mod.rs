@@ -21,7 +21,7 @@ const GUIDE: &str = "docs/guides/getting-started.md";
 /// The data-safety repair of 0.2.2. The changelog lists every repair that a plan may show.
 const TMPFILES: &str = "install the tmpfiles.d rule on ";
 
-/// The repair that every earlier release needs.
+/// The repair that every release before 0.6.0 needs.
 const TIMER_HELPER: &str = "update etcd-node for the timers on ";
 
 /// The changelog's "Upgrading from a pre-release build".
@@ -82,6 +82,13 @@ struct Case {
     has_backups: bool,
     /// The steps that this build may plan for its resources, besides [`TIMER_HELPER`].
     repairs: &'static [&'static str],
+}
+
+impl Case {
+    /// Whether its helper has every safety repair, so that no plan updates it.
+    fn has_safe_helper(&self) -> bool {
+        self.name == "0.6.0"
+    }
 }
 
 #[test]
@@ -286,7 +293,8 @@ impl<'a> Scene<'a> {
         self.user.install()?;
         let upgraded = self.follow(&code(GUIDE, "## Upgrade the provider", "shell")?[0])?;
         upgraded.expect_output(concat!("etcd v", env!("CARGO_PKG_VERSION")));
-        upgraded.expect_output(TIMER_HELPER.trim_end());
+        let plan = if case.has_safe_helper() { "No changes." } else { TIMER_HELPER.trim_end() };
+        upgraded.expect_output(plan);
         let files = || {
             let sums = "grep -v record-start /etc/etcd-node/secrets/* /etc/systemd/system/etcd-*.* \
                         2>&1 | sha256sum";
