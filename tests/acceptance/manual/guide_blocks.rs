@@ -90,12 +90,15 @@ fn context() -> String {
         );
     }
     text + "resource \"etcd_backup_schedule\" \"partial\" {\nname = \"k8s\"\ncluster = \
-            etcd_cluster.k8s.cluster\nsecrets_version = 1\n}\n"
+            etcd_cluster.k8s.cluster\nsecrets_version = 1\ns3 {\nbucket = var.unknown\n\
+            region = \"eu-central-1\"\n}\n}\n"
 }
 
 /// Blocks that need other providers, modules or files, or that configure something else. Only their
 /// syntax is checked here.
-const ELSEWHERE: [&str; 11] = [
+const ELSEWHERE: [&str; 13] = [
+    "/cluster.hcl\n",
+    ".tfvars\n",
     "client_hosts",
     "backup = {",
     "proxmox_",

@@ -278,7 +278,7 @@ mod soak {
 
         third.kill()?;
         production.member(1).await_leader()?;
-        production.expect_same_reports()?.expect_output("tolerates no further failure");
+        production.expect_same_reports()?.expect_output("tolerated no further failure");
         production.admit(None)?;
         site.apply()?.expect_ok();
         third.boot()?;
