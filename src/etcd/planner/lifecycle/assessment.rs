@@ -310,13 +310,18 @@ mod tests {
 
     #[test]
     fn only_a_plan_that_keeps_an_unreachable_host_gives_advice() {
-        let advises = |edit: fn(&mut Update<Desired>)| {
-            let found = assessed(|update| {
-                update.refreshed.hosts.insert(key("3"), Fact::Unknown("no route".to_owned()));
-                edit(update);
-            });
+        let advises_after = |reported: &[&str], edit: fn(&mut Update<Desired>)| {
+            let mut update = Update::unchanged(desired(3), observed(&desired(3)));
+            update.refreshed.hosts.insert(key("3"), Fact::Unknown("no route".to_owned()));
+            edit(&mut update);
+            let mut mode = update.mode();
+            let UpdateMode::InPlace(view) = &mut mode else { panic!("it is recreated") };
+            view.reported_unreachable = reported.iter().map(|name| key(name)).collect();
+            let found = update.assess(&mode, true, Diagnostics::new());
             found.diagnostics.iter().any(|one| one.cause.contains("replace it in nodes"))
         };
+        assert!(!advises_after(&[], |_| {}), "the facts are from an earlier run");
+        let advises = |edit| advises_after(&["3"], edit);
         assert!(advises(|_| {}));
         assert!(!advises(|update| update.desired = Ok(desired(2))));
         assert!(!advises(|update| update.machines.pending = vec![key("3")]));

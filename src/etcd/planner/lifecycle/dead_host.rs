@@ -93,6 +93,11 @@ impl Reported {
         Some(Diagnostic::warning(summary, detail).with_hint(OLDER_HELPER))
     }
 
+    /// Whether this run has warned that the host is unreachable.
+    pub fn has(&self, host: &str) -> bool {
+        self.hosts.contains(host)
+    }
+
     /// Whether a CA has reported that it cannot sign without this host.
     pub fn stops_signing(&self, host: &str) -> bool {
         self.signing_hosts.contains(host)

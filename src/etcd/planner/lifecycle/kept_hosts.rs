@@ -15,7 +15,8 @@ use crate::{name::NodeKey, observation::facts::Fact};
 /// The warning of a plan that keeps hosts which the refresh did not reach.
 pub(super) fn advice<D: OnHosts>(view: &View<D>, machines: &Machines) -> Option<Diagnostic> {
     let is_kept = |key: &NodeKey| {
-        view.desired.nodes().contains_key(key)
+        view.reported_unreachable.contains(key)
+            && view.desired.nodes().contains_key(key)
             && !view.joining.contains(key)
             && !machines.probed.hosts.contains_key(key)
             && !machines.pending.contains(key)

@@ -259,6 +259,9 @@ pub struct View<D: OnHosts> {
     pub may_hide_deposed: bool,
     /// Whether its CA has reported in this run that it cannot sign.
     pub is_ca_reported: bool,
+    /// The nodes whose hosts a refresh of this run has reported as unreachable. Without a refresh,
+    /// `observed` may be from an earlier run.
+    pub reported_unreachable: BTreeSet<NodeKey>,
     /// Additional observations that only this resource needs.
     pub answers: D::Answers,
 }
@@ -333,6 +336,7 @@ impl<D: OnHosts> View<D> {
             replaced: None,
             may_hide_deposed: false,
             is_ca_reported: false,
+            reported_unreachable: BTreeSet::new(),
             answers: D::Answers::default(),
         }
     }

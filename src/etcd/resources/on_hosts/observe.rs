@@ -1,6 +1,6 @@
 //! Observes hosts, and reports those that do not respond.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use formats::mutex::lock_ignoring_poison;
 use host::proto::ObserveRequest;
@@ -145,6 +145,12 @@ pub(crate) fn warn_unobserved<D: OnHosts>(
     }
     diagnostics.extend(once_per_cause(warnings));
     diagnostics
+}
+
+/// The nodes whose hosts [`warn_unobserved`] has reported as unreachable in this run.
+pub(super) fn reported_unreachable(hosts: &Hosts) -> BTreeSet<NodeKey> {
+    let reported = lock_ignoring_poison(&hosts.context().dead_hosts);
+    hosts.keys().filter(|key| reported.has(&hosts.target(key).host)).cloned().collect()
 }
 
 /// An error for each node that still has a `host_key` that its host did not present during the

@@ -25,7 +25,7 @@ use super::{
     Read, ResourceType, Target,
     attributes::Hosted,
     generation, identity, machines,
-    observe::{probe, refuse_wrong_keys},
+    observe::{probe, refuse_wrong_keys, reported_unreachable},
     reservation, resume,
     settings::with_settings,
 };
@@ -170,6 +170,7 @@ impl<'a, K: ResourceType> Draft<'a, K> {
     async fn observe_change(&mut self, view: &mut View<K::Desired>) {
         if let Some(target) = self.target(&view.desired) {
             let Self { change, planned, diagnostics, .. } = self;
+            view.reported_unreachable = reported_unreachable(&target.hosts);
             reservation::reserve_ports(&target.hosts, view, diagnostics);
             K::query(&target, Stage::PlanChange, view, &change.config, planned, diagnostics).await;
         }

@@ -33,13 +33,11 @@ fn tuned(members: usize) -> Desired {
     configured
 }
 
-/// What the checks report, one line each. The planner's blockers and the advice on an unreachable
-/// host are not among them.
+/// What the checks report, one line each. The planner's blockers are not among them.
 fn reported(view: &View) -> Vec<String> {
     let diagnostics = Update::assess_view(view.clone()).diagnostics.0.into_iter();
     diagnostics
         .filter(|diagnostic| !diagnostic.summary.ends_with("part of the change is blocked"))
-        .filter(|diagnostic| !diagnostic.summary.ends_with("keeps an unreachable host"))
         .map(|diagnostic| {
             let kind = if diagnostic.is_error() { "error" } else { "warning" };
             format!("{kind}: {}", diagnostic.summary)
@@ -274,8 +272,8 @@ fn force_new_cluster_on_a_faulty_release_is_a_warning_that_an_upgrade_resolves()
     );
     let upgraded = recover("3.5.35");
     assert_eq!(reported(&upgraded), [without_bucket]);
-    let all = Update::assess_view(upgraded.clone()).diagnostics;
-    assert!(!all.iter().any(|one| one.cause.contains("If most or all")), "{all:?}");
+    let refreshed = View { reported_unreachable: [key("2"), key("3")].into(), ..upgraded.clone() };
+    assert_eq!(reported(&refreshed), [without_bucket], "a recovery is not advised again");
     let steps = Desired::forecast(&upgraded).steps;
     assert_eq!(steps[0], "install etcd 3.5.35 on node 1");
     assert!(
