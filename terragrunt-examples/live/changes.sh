@@ -5,7 +5,8 @@
 # errors. With --full, the whole plans follow. Exits with code 1 if a unit could not be planned, and otherwise with code 0.
 # Requires jq.
 # shellcheck source-path=SCRIPTDIR disable=SC2016
-. "$(dirname "$0")/common/units/plan-units.sh"
+case $0 in */*) live=${0%/*} ;; *) live=. ;; esac
+. "$live/common/units/plan-units.sh"
 is_full=false
 [ "${1:-}" != --full ] || { is_full=true && shift; }
 

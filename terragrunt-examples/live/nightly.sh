@@ -3,7 +3,8 @@
 # command to run. Exits with code 0 if there is no problem, 2 if there is one, and 1 if a unit could not be planned. Requires
 # jq.
 # shellcheck source-path=SCRIPTDIR disable=SC2016
-. "$(dirname "$0")/common/units/plan-units.sh"
+case $0 in */*) live=${0%/*} ;; *) live=. ;; esac
+. "$live/common/units/plan-units.sh"
 has_failed=false
 # shellcheck disable=SC2119
 plan_units || has_failed=true

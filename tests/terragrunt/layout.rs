@@ -220,7 +220,10 @@ fn one_setting_selects_the_image_builder() -> Outcome {
     }
 
     // A single list of image references works too.
-    tree.edit(schematic, "install_system_extensions =", "unused =")?;
+    let text = fs::read_to_string(tree.live(schematic))?;
+    let mut names = text.split_inclusive("\n  ]\n").flat_map(|part| part.split("\n\n"));
+    let names = names.find(|part| part.contains("install_system_extensions ="));
+    tree.edit(schematic, names.ok_or("the list of names")?, "")?;
     tree.edit(schematic, "install_system_extension_images =", "install_system_extensions =")?;
     assert_eq!(inputs(&tree)?["system_extensions"], own["system_extensions"]);
 

@@ -42,6 +42,7 @@ variable "restore_identity" {
 variable "secret_access_keys" {
   description = "The secret_access_keys of the etcd-cluster module, for all clusters."
   type        = map(string)
+  default     = {}
   ephemeral   = true
 }
 
