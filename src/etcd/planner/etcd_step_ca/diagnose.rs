@@ -209,7 +209,9 @@ fn impact(desired: &Desired, key: &NodeKey, observed: &Observed) -> Impact {
         return Impact {
             summary: Some(format!("CA {name} could not fail over to {label}")),
             text: "Existing certificates are not affected.".to_owned(),
-            advice: format!("If the host is lost, change the host of node \"{key}\", and apply."),
+            advice: Some(format!(
+                "If the host is lost, change the host of node \"{key}\", and apply."
+            )),
             stops_signing: false,
         };
     }
@@ -223,7 +225,7 @@ fn impact(desired: &Desired, key: &NodeKey, observed: &Observed) -> Impact {
     Impact {
         summary: Some(format!("CA {name} could not sign: {label} was unreachable")),
         text: "Existing certificates are not affected.".to_owned(),
-        advice: format!("No member can be replaced until the CA signs again. {next}"),
+        advice: Some(format!("No member can be replaced until the CA signs again. {next}")),
         stops_signing: true,
     }
 }

@@ -24,7 +24,7 @@ pub struct Impact {
     /// What the refresh observed, in sentences.
     pub(crate) text: String,
     /// What to edit, in sentences. Only a plan that keeps the host prints it.
-    pub(crate) advice: String,
+    pub(crate) advice: Option<String>,
     pub(crate) stops_signing: bool,
 }
 

@@ -29,8 +29,7 @@ pub(super) fn advice<D: OnHosts>(view: &View<D>, machines: &Machines) -> Option<
     }
     let mut impacts = view.desired.diagnose(&view.observed).impacts;
     let mut lines: Vec<_> =
-        kept.into_iter().filter_map(|key| impacts.remove(key)).map(|one| one.advice).collect();
-    lines.retain(|line| !line.is_empty());
+        kept.into_iter().filter_map(|key| impacts.remove(key)?.advice).collect();
     lines.dedup();
     if lines.is_empty() {
         return None;

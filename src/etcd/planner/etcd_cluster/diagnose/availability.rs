@@ -83,14 +83,14 @@ pub(super) fn impact(state: &ClusterState<'_>) -> Impact {
             "If most or all of its hosts are lost, run `terraform-provider-etcd doctor {name}`, \
              or follow the guide \"Disaster recovery\"."
         );
-        return Impact { text, advice, ..Impact::default() };
+        return Impact { text, advice: Some(advice), ..Impact::default() };
     }
     Impact {
         text: format!(
             "Cluster {name} served with {healthy} of {total} members, and tolerated {}.",
             further_failures(tolerance)
         ),
-        advice: "If the host is lost, replace it in nodes, and apply.".to_owned(),
+        advice: Some("If the host is lost, replace it in nodes, and apply.".to_owned()),
         ..Impact::default()
     }
 }

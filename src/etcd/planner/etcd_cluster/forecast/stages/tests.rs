@@ -41,7 +41,7 @@ fn a_later_upgrade_hop_is_planned_by_the_table() {
     let before = running(3, "3.5.35");
     let forecast = forecast(&before, running(3, "3.7.3"), observed(&before));
     expect![[r#"
-        continue to etcd 3.7.3 in the same way once all members run the previous version
+        continue to etcd 3.7.3 once that restart has cleared all members' logs of v2 entries, which it cannot read
         install etcd 3.7.3 on node 1
         install etcd 3.7.3 on node 2
         install etcd 3.7.3 on node 3

@@ -46,11 +46,8 @@ pub(crate) fn stages(
     let mut stages = Vec::new();
     let mut previous = None;
     for version in &path {
-        if previous.is_some() {
-            stages.push(Stage::Note(format!(
-                "continue to etcd {version} in the same way once all members run the previous \
-                 version"
-            )));
+        if let Some(previous) = previous {
+            stages.push(Stage::Note(describe_next_hop(previous, version)));
         }
         stages.push(converge(version, previous, Some(desired)));
         previous = Some(version);
@@ -59,6 +56,17 @@ pub(crate) fn stages(
         stages.push(converge(&desired.version, previous, None));
     }
     Ok(stages)
+}
+
+fn describe_next_hop(previous: &Version, next: &Version) -> String {
+    if previous.minor == LAST_MINOR_READING_V2_LOG && next.minor > previous.minor {
+        format!(
+            "continue to etcd {next} once that restart has cleared all members' logs of v2 \
+             entries, which it cannot read"
+        )
+    } else {
+        format!("continue to etcd {next} in the same way once all members run the previous version")
+    }
 }
 
 /// Whether a member works as the minor version `line`, such as `3.6`, and stores its data in that
