@@ -16,19 +16,26 @@ impl Bucket {
     /// Adds a user with only this JSON policy, and returns a client with its access key. Only for
     /// `MinIO`, which requires a name of at least three characters.
     pub fn add_user(&self, name: &'static str, policy: &str) -> Result<Client, Error> {
+        fs::write(self.directory.path().join("policy.json"), policy)?;
+        self.admin(&["user", "add", "lab", name, USER_SECRET])?;
+        self.admin(&["policy", "create", "lab", name, "policy.json"])?;
+        self.admin(&["policy", "attach", "lab", name, "--user", name])?;
+        Ok(Client { endpoint: self.endpoint(), access_key: (name, USER_SECRET) })
+    }
+
+    /// Revokes the access key of a user from [`Self::add_user`].
+    pub fn remove_user(&self, user: &Client) -> Result<(), Error> {
+        self.admin(&["user", "remove", "lab", user.access_key.0])
+    }
+
+    fn admin(&self, arguments: &[&str]) -> Result<(), Error> {
         let installed = program::from_conda_forge(&Home::open()?, MINIO_CLIENT, &["mc"])?;
         let binary = installed.ok_or(Error::Unavailable { package: MINIO_CLIENT })?.join("mc");
         let directory = self.directory.path();
         let alias = format!("{}://{KEY}:{SECRET}@{}", self.scheme, self.address);
-        let admin = |arguments: &[&str]| {
-            let mut mc = in_directory(&binary, directory);
-            mc.env("MC_HOST_lab", &alias).env("MC_CONFIG_DIR", directory.join("mc"));
-            command::output(mc.arg("admin").args(arguments))
-        };
-        fs::write(directory.join("policy.json"), policy)?;
-        admin(&["user", "add", "lab", name, USER_SECRET])?;
-        admin(&["policy", "create", "lab", name, "policy.json"])?;
-        admin(&["policy", "attach", "lab", name, "--user", name])?;
-        Ok(Client { endpoint: self.endpoint(), access_key: (name, USER_SECRET) })
+        let mut mc = in_directory(&binary, directory);
+        mc.env("MC_HOST_lab", alias).env("MC_CONFIG_DIR", directory.join("mc"));
+        command::output(mc.arg("admin").args(arguments))?;
+        Ok(())
     }
 }

@@ -4,7 +4,7 @@ use std::{error::Error, fs};
 
 use lab::{
     Family, Home, HostSpec, Release,
-    bucket::{self, Bucket},
+    bucket::{self, Bucket, Client},
     peers::program::Program,
 };
 use tests::{Outcome, Run, Site, cluster::until, frozen, page, read_only::create_user, workdir};
@@ -18,22 +18,34 @@ use crate::{
     tree::Tree,
 };
 
-const GUIDE: &str = "docs/guides/talos-backups.md";
-const BACKUP: &str = "clusters/cluster-102/backup";
+pub(super) const GUIDE: &str = "docs/guides/talos-backups.md";
+pub(super) const BACKUP: &str = "clusters/cluster-102/backup";
 const BACK_UP: &str = "/opt/etcd-node/current/etcd-node backup luna --now";
-const KEY: &str = "/etc/etcd-node/secrets/backup-luna.talos.key";
+pub(super) const KEY: &str = "/etc/etcd-node/secrets/backup-luna.talos.key";
 const SECRETS: &str = "~/.config/etcd-secrets/cluster-102.tfvars";
 
-struct BackedUp {
-    cluster: Cluster,
-    bucket: Bucket,
-    site: Site,
+pub(super) struct BackedUp {
+    pub(super) cluster: Cluster,
+    pub(super) bucket: Bucket,
+    pub(super) site: Site,
 }
 
 impl BackedUp {
     fn create(name: &str, controlplanes: u8) -> Result<Self, Box<dyn Error>> {
         let site = Site::new(name, vec![HostSpec::new(Release::Bookworm)])?;
         let bucket = Bucket::start_at(site.lab.network().ok_or("a network")?.gateway(Family::V4))?;
+        let client = bucket.client();
+        Self::create_with(site, bucket, &client, controlplanes)
+    }
+
+    /// The site's first host uploads with the access key of `uploader`.
+    pub(super) fn create_with(
+        site: Site,
+        bucket: Bucket,
+        uploader: &Client,
+        controlplanes: u8,
+    ) -> Result<Self, Box<dyn Error>> {
+        let (access_key_id, secret) = uploader.access_key;
         let mut cluster = Cluster::boot(Tree::new()?, controlplanes)?;
         cluster.site().connect(&site.lab)?;
         let (tree, host) = (&mut cluster.tree, &site.hosts()[0]);
@@ -49,9 +61,9 @@ impl BackedUp {
             .replace("age1...", recipient.ok_or("a public key")?)
             .replace("acme-etcd", bucket.name())
             .replace("eu-central-1", &format!("us-east-1\", endpoint = \"{}", bucket.endpoint()))
-            .replace("upload", bucket::KEY);
-        fs::write(tree.live("common/clusters.hcl"), format!("locals {{\n{settings}\n}}\n"))?;
-        let secrets = blocks[1].replace("...", bucket::SECRET);
+            .replace("upload", access_key_id);
+        tree.edit("common/clusters.hcl", "locals {\n", &format!("locals {{\n{settings}\n"))?;
+        let secrets = blocks[1].replace("...", secret);
         let write = format!("echo '{secrets}' | install -D -m 600 /dev/stdin {SECRETS}");
         tree.shell("", &write)?.expect_ok();
 
@@ -65,7 +77,7 @@ impl BackedUp {
         Ok(self.site.hosts()[0].root_text(&["sh", "-ec", commands])?)
     }
 
-    fn backups(&self) -> Vec<String> {
+    pub(super) fn backups(&self) -> Vec<String> {
         let mut keys = self.bucket.client().keys().expect("a listing");
         keys.retain(|key| key.contains(".json"));
         keys.sort();
@@ -84,13 +96,13 @@ impl BackedUp {
         until("the run has ended", || self.on_host(is_idle).is_ok())
     }
 
-    fn run(&self, commands: &str) -> Result<Run, Box<dyn Error>> {
+    pub(super) fn run(&self, commands: &str) -> Result<Run, Box<dyn Error>> {
         let commands = commands.replace("terragrunt apply", "terragrunt apply -auto-approve");
         fs::write(self.cluster.tree.live("guide.sh"), commands)?;
         self.cluster.tree.shell(CLUSTER, "timeout 600 sh -e ../../guide.sh")
     }
 
-    fn download(&self, flags: &str) -> Result<Run, Box<dyn Error>> {
+    pub(super) fn download(&self, flags: &str) -> Result<Run, Box<dyn Error>> {
         let binary = workdir::provider(&Home::open()?)?.binary;
         let command = page::code(GUIDE, "## Recover the cluster", "shell")?[0]
             .replace("terraform-provider-etcd", &binary.display().to_string())
@@ -104,7 +116,7 @@ impl BackedUp {
     }
 
     /// Runs a command of the provider's binary on the schedule's state.
-    fn command(&self, arguments: &str) -> Result<Run, Box<dyn Error>> {
+    pub(super) fn command(&self, arguments: &str) -> Result<Run, Box<dyn Error>> {
         let binary = workdir::provider(&Home::open()?)?.binary;
         self.run(&format!(
             "{} {arguments} --state {} --user $TG_SSH_USER --identity $TG_SSH_PRIVATE_KEY_FILE \
@@ -309,6 +321,7 @@ fn a_failed_snapshot_stops_an_upgrade_but_no_revert_and_no_new_vm() -> Outcome {
     let scene = BackedUp::create("talos-upgrade", 1)?;
     let (cluster, tree) = (&scene.cluster, &scene.cluster.tree);
     let snapshots = || scene.backups().iter().filter(|key| key.contains("-snapshot")).count();
+    add(tree, "rolling_upgrades = false")?;
     tree.pretend_versions("v1.11.5", "1.31.5")?;
     let misspelt = "backup = { s3 = { prefx = \"staging\" } }";
     add(tree, misspelt)?;
@@ -318,7 +331,7 @@ fn a_failed_snapshot_stops_an_upgrade_but_no_revert_and_no_new_vm() -> Outcome {
     assert_eq!(snapshots(), 1);
 
     let broken = "backup = { s3 = { access_key_id = \"revoked\" } }";
-    add(tree, &format!("rolling_upgrades = true\n{broken}"))?;
+    tree.edit(FILE, "rolling_upgrades = false", broken)?;
     tree.pretend_versions("v1.11.5", "1.31.4")?;
     cluster.apply()?.expect_ok();
     cluster.talosctl(11, "get kubeletspec -o yaml")?.expect_output("kubelet:v1.31.4");
@@ -336,5 +349,40 @@ fn a_failed_snapshot_stops_an_upgrade_but_no_revert_and_no_new_vm() -> Outcome {
     assert_eq!((cluster.reboots()?.len(), snapshots()), (2, 1));
     tree.edit(FILE, broken, "")?;
     cluster.expect_settled()?;
+    scene.site.down()
+}
+
+#[test]
+fn a_cluster_that_is_created_again_starts_its_backups_under_a_new_prefix() -> Outcome {
+    let scene = BackedUp::create("talos-again", 1)?;
+    let (cluster, tree) = (&scene.cluster, &scene.cluster.tree);
+    cluster.site().etcd_shell(11, "for key in $(seq 200); do etcdctl put /test/$key 1; done")?;
+    let commands = tree.json(CONFIG, &["output", "-json", "upgrade_commands"])?;
+    let (first, before) = (commands[0].as_str().ok_or("a command")?, scene.backups());
+    let binary = tree.provider_binary().display().to_string();
+    let login = "--user $TG_SSH_USER --identity $TG_SSH_PRIVATE_KEY_FILE \
+                 --known-hosts $TG_SSH_KNOWN_HOSTS_FILE --state";
+    let first = first.replace("terraform-provider-etcd", &binary).replace("--state", login);
+    tree.shell(CONFIG, &first)?.expect_ok();
+    assert_ne!(scene.backups(), before);
+
+    for unit in [BACKUP, BOOTSTRAP, CONFIG] {
+        tree.shell(unit, "TALOS_PROTECTED=false terragrunt destroy -auto-approve")?.expect_ok();
+    }
+    for node in [11, WORKER] {
+        cluster.site().wipe(node)?;
+        cluster.site().start(node)?;
+    }
+    cluster.pretend_machines(|_| "again".to_owned())?;
+    cluster.apply()?.expect_ok();
+    tree.terragrunt(BACKUP, APPLY)?.expect_ok();
+    expect_refusal(&scene.command("status")?, "s3.prefix");
+
+    let earlier = scene.backups();
+    add(tree, "backup = { s3 = { prefix = \"again\" } }")?;
+    tree.terragrunt(BACKUP, APPLY)?.expect_ok();
+    scene.command("status")?.expect_ok();
+    scene.download("--prefix again")?.expect_ok();
+    assert!(earlier.iter().all(|key| scene.backups().contains(key)));
     scene.site.down()
 }

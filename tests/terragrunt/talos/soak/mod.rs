@@ -4,5 +4,6 @@ mod backups;
 mod bgp;
 mod drift;
 mod interruptions;
+mod lockout;
 mod membership;
 mod rollout;
