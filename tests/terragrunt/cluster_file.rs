@@ -51,7 +51,7 @@ fn names_that_nothing_reads_are_refused() -> Outcome {
 #[test]
 fn a_switch_must_be_a_boolean() -> Outcome {
     let tree = Tree::new()?;
-    tree.edit(FILE, "# rolling_upgrades = true", "rolling_upgrades = \"yes\"")?;
+    tree.edit(FILE, "locals {", "locals {\nrolling_upgrades = \"yes\"")?;
     let night = tree.shell("clusters/cluster-103/bootstrap", "sh ../../../nightly.sh")?;
     assert_eq!(night.code, 1, "{night}");
     night.expect_output(&format!("rolling_upgrades of {FILE} must be true or false"));

@@ -105,3 +105,22 @@ fn a_shared_file_may_have_helpers_but_no_misspelt_setting() -> Outcome {
     }
     Ok(())
 }
+
+#[test]
+fn rolling_upgrades_are_inherited_only_with_health_checks() -> Outcome {
+    for (settings, expected) in [
+        ("", true),
+        ("rolling_upgrades = false", false),
+        ("health_checks = false", false),
+        ("health_checks = false\nrolling_upgrades = true", true),
+    ] {
+        let tree = Tree::new()?;
+        add(&tree, "clusters/cluster-103/cluster.hcl", settings)?;
+        tree.pretend_artifacts()?;
+        let unit = "clusters/cluster-103/bootstrap";
+        let plan = tree.terragrunt(unit, &["plan", "-no-color"])?;
+        plan.expect_ok();
+        assert_eq!(plan.text.contains("terraform_data.rollout[0]"), expected, "{settings}");
+    }
+    Ok(())
+}

@@ -118,9 +118,10 @@ resource "terraform_data" "rollout" {
   lifecycle {
     ignore_changes = [input]
 
+    # A cluster that does not exist yet has no steps, so it can be planned without talosctl.
     precondition {
-      condition     = var.observation.failure == "" && var.observation.is_bootstrapped != null
-      error_message = "rolling_upgrades needs an observation of the nodes, but ${coalesce(var.observation.failure, "scripts/observe.sh has not run")}. Nothing was changed."
+      condition     = var.observation.is_bootstrapped == false || (var.observation.is_bootstrapped == true && var.observation.failure == "")
+      error_message = "rolling_upgrades needs an observation of the nodes, but ${coalesce(var.observation.failure, "scripts/observe.sh has not run")}. Nothing was changed. Correct that, or set health_checks and rolling_upgrades to false."
     }
     precondition {
       condition     = can(regex("^([0-9]+[hms])*$", local.drain_timeout))

@@ -131,9 +131,9 @@ fn the_current_tree_changes_no_network_vm_or_machine_configuration_of_0_5_0() ->
     let [compute, config, file] =
         ["compute", "config", "cluster.hcl"].map(|name| format!("{CLUSTER}/{name}"));
     let settings = "firewall = true\nconfig_patches = [yamlencode({ machine = { certSANs = \
-                    [\"a.test\"] } })]\n#";
+                    [\"a.test\"] } })]\nnode_overrides =";
     let planned_vms = || {
-        tree.edit(&file, "# rolling_upgrades", settings)?;
+        tree.edit(&file, "node_overrides =", settings)?;
         tree.terragrunt(&compute, &["plan", "-out=saved"])?.expect_ok();
         tree.json(&compute, &["show", "-json", "saved"]).map(|plan| plan["planned_values"].clone())
     };

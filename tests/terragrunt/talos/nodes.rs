@@ -3,7 +3,7 @@
 use tests::{Outcome, cluster::until};
 
 use super::{
-    BOOTSTRAP, add,
+    BOOTSTRAP, FILE, add,
     cluster::{Cluster, WORKER},
     expect_refusal,
 };
@@ -13,6 +13,7 @@ use crate::tree::Tree;
 fn a_new_version_is_reported_and_an_unsafe_one_is_refused() -> Outcome {
     let cluster = Cluster::boot(Tree::new()?, 1)?;
     let tree = &cluster.tree;
+    add(tree, "rolling_upgrades = false")?;
     cluster.apply()?.expect_ok();
     let nightly = || tree.shell(BOOTSTRAP, "sh ../../../nightly.sh");
     until("all nodes are ready", || nightly().is_ok_and(|night| night.is_ok()))?;
@@ -27,7 +28,7 @@ fn a_new_version_is_reported_and_an_unsafe_one_is_refused() -> Outcome {
     night.expect_output("- lunawk01 is unreachable, or not configured");
     cluster.site().start(WORKER)?;
 
-    add(tree, "rolling_upgrades = true")?;
+    tree.edit(FILE, "rolling_upgrades = false", "")?;
     for (talos, kubernetes, refusal) in [
         ("v1.13.0", "1.31.4", "v1.13.0 skips a minor version"),
         ("v1.11.4", "1.31.4", "v1.11.4 is a downgrade"),
@@ -53,7 +54,6 @@ fn a_cluster_is_created_and_upgraded_one_node_at_a_time() -> Outcome {
         [11, 12, 13].into_iter().filter(has_vip).count() == 1
     })?;
 
-    add(tree, "rolling_upgrades = true")?;
     tree.pretend_versions("v1.11.6", "1.31.5")?;
     let plan = cluster.plan()?;
     for name in ["lunacp01", "lunacp02", "lunacp03", "lunawk01"] {

@@ -27,7 +27,4 @@ locals {
   # Overrides of the shared artifacts: installer_image, iso_file_id, talos_version, kubernetes_version. If empty, the
   # cluster uses the images that artifacts/ built.
   artifact_overrides = {}
-
-  # Whether an apply upgrades and reboots the nodes, one at a time.
-  # rolling_upgrades = true
 }

@@ -7,9 +7,12 @@ locals {
   own     = read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals
   cluster = merge(local.index.defaults, local.own)
 
+  variables_file = "nodes.auto.tfvars.json"
+
+  # A rollout needs talosctl, so a cluster without health checks does not inherit rolling_upgrades.
   health_checks    = try(coalesce(tobool(local.cluster.health_checks)), true)
-  rolling_upgrades = try(coalesce(tobool(local.cluster.rolling_upgrades)), false)
-  variables_file   = "nodes.auto.tfvars.json"
+  rollout_settings = [local.cluster, local.own][local.health_checks ? 0 : 1]
+  rolling_upgrades = try(coalesce(tobool(local.rollout_settings.rolling_upgrades)), false)
 
   # Only a plan or an apply contacts the nodes.
   contacts_nodes = contains(["plan", "apply"], get_terraform_command()) && !local.index.destroys

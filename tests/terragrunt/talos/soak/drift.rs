@@ -25,6 +25,27 @@ fn kubernetes_that_was_upgraded_by_other_means_is_not_downgraded() -> Outcome {
 }
 
 #[test]
+fn a_manual_patch_is_repaired_by_the_printed_command_or_by_a_rollout() -> Outcome {
+    let cluster = created()?;
+    let patch = r#"patch mc -p '{"machine":{"sysctls":{"net.core.somaxconn":"4321"}}}'"#;
+    let is_patched = || {
+        let run = cluster.talosctl(WORKER, "get machineconfig v1alpha1 -o yaml");
+        run.map(|configuration| configuration.text.contains("4321"))
+    };
+    cluster.talosctl(WORKER, patch)?.expect_ok();
+    assert!(is_patched()?);
+    let command = quoted(&cluster.plan()?.text, "terragrunt apply -replace", "]'")?;
+    cluster.tree.shell(BOOTSTRAP, &format!("{command} -auto-approve"))?.expect_ok();
+    assert!(!is_patched()?);
+
+    cluster.talosctl(WORKER, patch)?.expect_ok();
+    cluster.tree.edit(FILE, "rolling_upgrades = false", "")?;
+    cluster.apply()?.expect_ok();
+    assert!(!is_patched()?);
+    cluster.expect_settled()
+}
+
+#[test]
 fn a_wiped_node_is_configured_by_the_printed_command() -> Outcome {
     let cluster = created()?;
     cluster.site().wipe(WORKER)?;
@@ -40,7 +61,7 @@ fn a_wiped_node_is_configured_by_the_printed_command() -> Outcome {
 fn with_talos_1_14_a_change_reboots_and_an_upgrade_has_a_drain_timeout() -> Outcome {
     let mut cluster = created()?;
     cluster.tree.set("AS_1_14", "1");
-    add(&cluster.tree, "rolling_upgrades = true\ndrain_timeout = \"30m\"")?;
+    cluster.tree.edit(FILE, "rolling_upgrades = false", "drain_timeout = \"30m\"")?;
     add(&cluster.tree, "worker_patches = [jsonencode({ machine = { env = { A = \"b\" } } })]")?;
     cluster.apply()?.expect_ok();
     assert_eq!(cluster.reboots()?, [WORKER]);

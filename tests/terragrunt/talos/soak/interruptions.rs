@@ -11,8 +11,10 @@ use crate::{
     tree::{Tree, replace},
 };
 
+/// A cluster with the module's default, which changes all nodes at once.
 pub(super) fn created() -> Result<Cluster, Box<dyn Error>> {
     let cluster = Cluster::boot(Tree::new()?, 1)?;
+    add(&cluster.tree, "rolling_upgrades = false")?;
     cluster.apply()?.expect_ok();
     Ok(cluster)
 }
@@ -113,8 +115,14 @@ fn expect_no_change_after(release: &str, mode: &str) -> Outcome {
     cluster.apply()?.expect_ok();
     let current = Tree::new()?;
     set_mode(&current, "factory", mode)?;
-    let versions = "common/versions.hcl";
-    fs::copy(tree.live(versions), current.live(versions))?;
+    // The user keeps these files of settings.
+    for file in ["common/versions.hcl", "common/clusters.hcl"] {
+        if tree.live(file).exists() {
+            fs::copy(tree.live(file), current.live(file))?;
+        } else {
+            fs::write(current.live(file), "locals {}\n")?;
+        }
+    }
     // First only the modules, as with a new `ref`.
     replace(&tree.module(""), &current.module(""))?;
     for directories in [&[][..], &["common", "artifacts"]] {
@@ -143,4 +151,9 @@ fn a_cluster_of_0_4_0_in_mode_imager_plans_no_change() -> Outcome {
 #[test]
 fn a_cluster_of_0_5_0_plans_no_change() -> Outcome {
     expect_no_change_after("0.5.0", "factory")
+}
+
+#[test]
+fn a_cluster_of_0_6_0_plans_no_change() -> Outcome {
+    expect_no_change_after("0.6.0", "factory")
 }

@@ -95,8 +95,9 @@ fn a_running_cluster_is_adopted_one_node_at_a_time() -> Outcome {
 
     tree.edit(FILE, moved, "")?;
     tree.terragrunt(CONFIG, &[APPLY, &["-var", "previous_outputs={}"]].concat())?.expect_ok();
+    add(tree, "rolling_upgrades = false")?;
     expect_refusal(&cluster.plan()?, "lunawk01 differs in machine.env");
-    add(tree, "rolling_upgrades = true")?;
+    tree.edit(FILE, "rolling_upgrades = false", "")?;
     cluster.apply()?.expect_ok();
     assert_eq!(cluster.reboots()?, [11, WORKER]);
     assert!(cluster.site().etcd_shell(11, "etcdctl get /test")?.contains("kept"));

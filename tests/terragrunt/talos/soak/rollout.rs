@@ -15,7 +15,6 @@ use crate::{
 
 fn created() -> Result<Cluster, Box<dyn Error>> {
     let cluster = Cluster::boot(Tree::new()?, 3)?;
-    add(&cluster.tree, "rolling_upgrades = true")?;
     cluster.apply()?.expect_ok();
     Ok(cluster)
 }
@@ -70,7 +69,6 @@ fn a_change_that_breaks_etcd_stops_at_one_node_and_is_reverted() -> Outcome {
 #[test]
 fn an_upgrade_that_leaves_a_node_unhealthy_is_rolled_back() -> Outcome {
     let mut cluster = Cluster::boot(Tree::new()?, 1)?;
-    add(&cluster.tree, "rolling_upgrades = true")?;
     cluster.apply()?.expect_ok();
     // The site's registry has no such kubelet.
     cluster.tree.pretend_versions("v1.11.6", "1.31.9")?;
