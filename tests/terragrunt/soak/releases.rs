@@ -137,7 +137,13 @@ fn the_current_tree_changes_no_network_vm_or_machine_configuration_of_0_5_0() ->
         tree.terragrunt(&compute, &["plan", "-out=saved"])?.expect_ok();
         tree.json(&compute, &["show", "-json", "saved"]).map(|plan| plan["planned_values"].clone())
     };
-    let before = planned_vms()?;
+    let mut before = planned_vms()?;
+    // The only difference, which reboots nothing.
+    for resource in before["root_module"]["resources"].as_array_mut().ok_or("resources")? {
+        if let Some(timeout) = resource.pointer_mut("/values/agent/0/timeout") {
+            *timeout = json!("5s");
+        }
+    }
     tree.all("common", &["apply", "-no-color"])?.expect_ok();
     tree.terragrunt(&config, &["apply", "-auto-approve"])?.expect_ok();
 
