@@ -22,13 +22,21 @@ locals {
   files     = concat(["state", "ssh"], local.is_etcd ? ["etcd", local.unit] : ["clusters", "install-schematic", "proxmox"])
   overrides = flatten([for file in local.files : lookup(local.environment.notes, file, [])])
 
+  # A local that its own file refers to is a helper. A missing or invalid file fails only the units that use it.
+  supported = read_terragrunt_config("${local.live}/common/units/names.hcl").locals.files
+  checked   = concat(["modules", "state"], local.is_etcd ? [] : ["install-schematic", "ipv6-prefixes", "proxmox", "versions"])
+  unused = {
+    for file in local.checked : file => try([
+      for name in setsubtract(keys(read_terragrunt_config("${local.live}/common/${file}.hcl").locals), local.supported[file]) :
+      name if !can(regex("local[.]${name}\\b", file("${local.live}/common/${file}.hcl")))
+    ], [])
+  }
+
   # HCL has no function that raises an error, but a failed conversion prints its argument.
-  names   = read_terragrunt_config("${local.live}/common/units/names.hcl").locals
-  checked = concat(["modules", "state"], local.is_etcd ? [] : ["install-schematic", "ipv6-prefixes", "proxmox", "versions"])
   refusal = [
-    for file in local.checked : [
-      for name in local.names.unused[file] :
-      tobool("Nothing was run. In common/${file}.hcl, ${name} is not supported. Supported settings: ${join(", ", local.names.files[file])}.")
+    for file, names in local.unused : [
+      for name in names :
+      tobool("Nothing was run. In common/${file}.hcl, ${name} is not supported. Supported settings: ${join(", ", local.supported[file])}.")
     ]
   ]
 

@@ -1,4 +1,4 @@
-# The settings of the files in common that no module checks, and the locals of those files that nothing reads.
+# The settings of the files in common that no module checks.
 locals {
   login     = ["agent", "certificate", "certificate_file", "known_hosts", "known_hosts_file", "port", "private_key_file", "user"]
   jump_host = concat(["host", "host_key"], local.login)
@@ -18,14 +18,5 @@ locals {
     ssh      = sort(concat(local.login, ["bastion", "config_file", "connect_timeout", "jump_host", "proxy_command", "trust_on_first_use"]))
     state    = ["bucket", "directory", "encrypt", "endpoint", "region"]
     versions = ["cilium_version", "kubernetes_version", "talos_architecture", "talos_platform", "talos_version"]
-  }
-
-  # A local that its own file refers to is a helper. A missing or invalid file fails only the units that read it.
-  paths = { for file in keys(local.files) : file => "${get_terragrunt_dir()}/../${file}.hcl" }
-  unused = {
-    for file, path in local.paths : file => try([
-      for name in setsubtract(keys(read_terragrunt_config(path).locals), local.files[file]) :
-      name if !can(regex("local[.]${name}\\b", file(path)))
-    ], [])
   }
 }

@@ -32,8 +32,9 @@ locals {
   mistakes = concat(
     [for name, advice in local.secrets : "${name} is a secret. ${advice}" if can(local.written[name])],
     [
-      for name in setsubtract(local.names.unused.ssh, keys(local.secrets)) :
+      for name in setsubtract(keys(local.written), concat(local.names.files.ssh, keys(local.secrets))) :
       "${name} is not supported. Supported settings: ${join(", ", local.names.files.ssh)}."
+      if !can(regex("local[.]${name}\\b", file("${get_terragrunt_dir()}/../ssh.hcl")))
     ],
     [
       for block, hosts in local.jump_hosts : "${block} needs a host, as in { host = NAME }."
