@@ -31,11 +31,14 @@ mod remarks;
 mod revisions;
 mod search;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::RangeInclusive,
+};
 
 pub use self::search::Search;
 use super::{
-    delta::{Chains, Recovery, RecoveryTarget, Unavailable, Window, select},
+    delta::{Chains, Recovery, RecoveryTarget, Span, Unavailable, Window, select},
     history::Lineage,
     listed::Listed,
     name::BackupName,
@@ -171,6 +174,22 @@ impl Catalogue {
         self.filtered(|history, at_s| {
             ends.get(&ClusterIdentity::parse(history)).is_some_and(|end_s| at_s < *end_s)
         })
+    }
+
+    /// Whether a choice has only data that leads to the present cluster of a lineage. A named
+    /// snapshot, or the only cluster in a folder, may not.
+    pub fn is_of(&self, lineage: &Lineage, choice: &Choice) -> bool {
+        let own = self.of(lineage);
+        let snapshot = BTreeSet::from([choice.snapshot.clone()]);
+        own.snapshots.contains(&choice.snapshot)
+            && choice.recovery.as_ref().is_none_or(|recovery| {
+                own.starting_at(&snapshot, RecoveryTarget::Revision(recovery.revision)).is_ok()
+            })
+    }
+
+    /// The deltas of a lineage in a period of Unix seconds. `None` if it has no delta at all.
+    pub fn span(&self, lineage: &Lineage, period: &RangeInclusive<i64>) -> Option<Span> {
+        self.of(lineage).chains.span(period)
     }
 
     fn filtered(&self, keep: impl Fn(&str, i64) -> bool) -> Self {

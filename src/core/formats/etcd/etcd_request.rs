@@ -56,6 +56,8 @@ pub const USER_ADD: &str = "Auth/UserAdd";
 /// By gRPC service and method. Versions before 3.3 are not distinguished.
 const REQUESTS: &[(&str, Route)] = &[
     ("KV/Range", Local),
+    // Only a transaction that writes is replicated.
+    ("KV/Txn", Raft(3)),
     ("KV/Compact", Raft(3)),
     ("Watch/Watch", Local),
     ("Lease/LeaseGrant", Raft(3)),

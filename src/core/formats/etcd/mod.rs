@@ -6,5 +6,6 @@ pub mod divergence;
 pub mod etcd_request;
 pub mod health;
 pub mod identity;
+pub mod key;
 pub mod member;
 pub mod quorum;

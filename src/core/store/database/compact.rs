@@ -15,19 +15,13 @@ use prost::Message;
 
 use super::{
     bolt::{Appender, Database},
-    mvcc::{COMPACTED, KEYS, META, record_key, revision_of},
-    replay::{ReplayError, Replayed, replay_reporting},
+    chain::ReplayError,
+    mvcc::{COMPACTED, KEYS, KeyOnly, META, is_put, record_key, revision_of},
+    replay::{Replayed, replay_reporting},
 };
 
 /// Bounds the memory to about 20 MB. More records take more passes over the file.
 const KEYS_PER_PASS: usize = 800_000;
-
-/// The start of `mvccpb.KeyValue`.
-#[derive(Clone, PartialEq, Message)]
-struct KeyOnly {
-    #[prost(bytes = "vec", tag = "1")]
-    key: Vec<u8>,
-}
 
 /// Like [`replay`](super::replay()), and keeps only the data at `target`. The copy is written to
 /// `<path>.part`, and then renamed. `report` receives the revision after each delta. Blocks.
@@ -81,7 +75,7 @@ fn compact(path: &Path, to: &Path, revision: i64) -> io::Result<(u64, String)> {
 fn live_records(database: &Database, revision: i64) -> io::Result<Vec<bool>> {
     let mut is_live = Vec::new();
     database.visit_backwards(KEYS, |key, _| {
-        is_live.push(key.len() == record_key(0, 0, false).len() || revision_of(key) == revision);
+        is_live.push(is_put(key) || revision_of(key) == revision);
         ControlFlow::Continue(())
     })?;
     let passes = is_live.len().div_ceil(KEYS_PER_PASS) as u128;

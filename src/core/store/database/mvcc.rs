@@ -2,6 +2,8 @@
 
 use std::io;
 
+use prost::Message;
+
 use super::bolt::Database;
 
 /// The bucket with the changes of all keys.
@@ -11,10 +13,45 @@ pub(super) const META: &[u8] = b"meta";
 /// The keys in that bucket that hold the revision of the last compaction.
 pub(super) const COMPACTED: [&[u8]; 2] = [b"finishedCompactRev", b"scheduledCompactRev"];
 
+/// `mvccpb.KeyValue`. A deletion has only the key.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct KeyValue {
+    #[prost(bytes = "vec", tag = "1")]
+    pub(super) key: Vec<u8>,
+    #[prost(int64, tag = "2")]
+    pub(super) create_revision: i64,
+    #[prost(int64, tag = "3")]
+    pub(super) mod_revision: i64,
+    #[prost(int64, tag = "4")]
+    pub(super) version: i64,
+    #[prost(bytes = "vec", tag = "5")]
+    pub(super) value: Vec<u8>,
+    #[prost(int64, tag = "6")]
+    pub(super) lease: i64,
+}
+
+impl KeyValue {
+    pub(super) fn is_deletion(&self) -> bool {
+        self.mod_revision == 0
+    }
+}
+
+/// The start of `mvccpb.KeyValue`.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct KeyOnly {
+    #[prost(bytes = "vec", tag = "1")]
+    pub(super) key: Vec<u8>,
+}
+
 /// The key of a record: revision, `_`, position, and `t` for a deletion (`revision.go`).
 pub(super) fn record_key(revision: i64, index: i64, is_deletion: bool) -> Vec<u8> {
     let mark: &[u8] = if is_deletion { b"t" } else { b"" };
     [&revision.to_be_bytes()[..], &b"_"[..], &index.to_be_bytes()[..], mark].concat()
+}
+
+/// Whether the key of a record is that of a put.
+pub(super) fn is_put(key: &[u8]) -> bool {
+    key.len() == 2 * size_of::<i64>() + 1
 }
 
 /// The revision in the key of a record.

@@ -113,6 +113,22 @@ fn later_objects_of_a_superseded_or_another_cluster_never_change_a_choice() {
 }
 
 #[test]
+fn only_an_ancestors_data_from_before_the_recovery_is_of_a_lineage() {
+    // The lost hosts of `a` went on writing after `ar2` had started.
+    let all = catalogue(&[("a", 100), ("ar2", 115), ("a", 300), ("d", 400)]);
+    let recovered = lineage("ar2", &[]);
+    let is_own = |history, taken_s, target| {
+        let search = Search { lineage: &recovered, snapshot: Some(name(history, taken_s)), target };
+        all.is_of(&recovered, &all.find(&search).expect("a named snapshot"))
+    };
+    assert!(is_own("ar2", 115, Some(Latest)) && is_own("a", 100, Some(Revision(110))));
+    assert!(!is_own("a", 100, Some(Revision(120))));
+    assert!(!is_own("a", 300, None) && !is_own("d", 400, None));
+    let span = all.span(&recovered, &(0..=1000)).expect("deltas");
+    assert_eq!(span.deltas.iter().map(|one| one.entry.to).collect::<Vec<_>>(), [110, 125, 135]);
+}
+
+#[test]
 fn an_incarnation_that_a_recovery_passed_over_must_be_named() {
     let all = catalogue(&[("a", 100), ("ar2", 200), ("ar3", 300)]);
     let recovered = Lineage { source: Some("a".to_owned()), ..lineage("ar3", &[]) };

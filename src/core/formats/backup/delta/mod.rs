@@ -8,6 +8,7 @@ mod fixture;
 mod progress;
 mod recovery;
 mod retention;
+mod span;
 mod timeline;
 mod window;
 
@@ -15,5 +16,6 @@ pub use entry::{Entry, EntryKind, Timeline, folder, hour_prefix, series};
 pub use progress::{PROGRESS_FORMAT, Progress, progress_file};
 pub use recovery::{Recovery, RecoveryTarget, Unavailable, select};
 pub use retention::{Expiry, expiry};
+pub use span::{Gap, Point, Span, Unread};
 pub use timeline::{intact_base, membership, starts};
 pub use window::{Chains, Window};

@@ -9,7 +9,7 @@ use crate::backup::{listed::Listed, name::BackupName, retention::ClusterSchedule
 #[derive(Clone, Debug, Default)]
 pub struct Chains {
     /// By cluster UID and schedule.
-    series: BTreeMap<(String, String), Vec<Entry>>,
+    pub(super) series: BTreeMap<(String, String), Vec<Entry>>,
 }
 
 /// A span of one timeline in which every revision can be restored.
@@ -95,7 +95,7 @@ fn snapshot(owner: ClusterSchedule<'_>, base: &Entry) -> BackupName {
 }
 
 /// Splits deltas wherever the timeline changes or a revision is missing.
-fn chains(mut deltas: Vec<&Entry>) -> Vec<Vec<Entry>> {
+pub(super) fn chains(mut deltas: Vec<&Entry>) -> Vec<Vec<Entry>> {
     deltas.sort_by_key(|&delta| (&delta.timeline, delta.from, delta.to, delta.at_s));
     let mut chains = Vec::new();
     let mut chain = Vec::new();

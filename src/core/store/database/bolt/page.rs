@@ -65,6 +65,7 @@ impl Node {
             BRANCH => false,
             _ => return Err(corrupt("a page is neither a branch nor a leaf")),
         };
+        let mut unclaimed_bytes = page.len();
         let element = |index: usize| -> io::Result<Element> {
             let at = HEADER_BYTES + index * ELEMENT_BYTES;
             let field = |offset: usize| length(page, at + offset, 4);
@@ -75,6 +76,10 @@ impl Node {
             };
             let (key, value) =
                 slice(page, at + offset, key_bytes + value_bytes)?.split_at(key_bytes);
+            // Otherwise a forged page could take 65,535 times its size in memory.
+            unclaimed_bytes = unclaimed_bytes
+                .checked_sub(key_bytes + value_bytes)
+                .ok_or_else(|| corrupt("the elements of a page overlap"))?;
             Ok(Element { key: key.to_vec(), value: value.to_vec(), tag })
         };
         let elements = (0..length(page, 10, 2)?).map(element).collect::<io::Result<_>>()?;

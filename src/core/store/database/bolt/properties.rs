@@ -1,16 +1,21 @@
 //! Property tests of the parsers of bbolt pages and delta files.
 
-use std::{collections::BTreeMap, fs};
+use std::{
+    collections::BTreeMap,
+    fs::{self, File},
+    ops::ControlFlow,
+};
 
-use property::{Generator, check};
+use property::{Generator, assert_error, check};
 use tempfile::NamedTempFile;
 
 use super::{
     Database,
+    file::Pages,
     page::{Element, Node},
 };
 use crate::database::{
-    ReplayError,
+    ReplayError, changes,
     line::{Key, Line},
     replay,
 };
@@ -85,6 +90,52 @@ fn a_damaged_page_is_rejected_or_round_trips() {
         }
     });
     assert!(accepted > 100, "{accepted}");
+}
+
+#[test]
+fn a_page_whose_elements_overlap_is_rejected() {
+    let element = |value| Element { key: Vec::new(), value, tag: 0 };
+    let leaf = Node { is_leaf: true, elements: vec![element(Vec::new()), element(vec![0; 400])] };
+    let mut page = leaf.encode(2, PAGE_BYTES).expect("it fits");
+    // The size of the first value.
+    page[28..32].copy_from_slice(&400_u32.to_le_bytes());
+    assert_error(Node::decode(&page), "overlap");
+}
+
+#[test]
+fn branches_that_share_their_children_are_rejected() {
+    let file = file_with(&empty_database());
+    let mut pages =
+        Pages::new(File::options().read(true).write(true).open(file.path()).expect("a file"))
+            .expect("pages");
+    let mut id = pages.append(&Node { is_leaf: true, elements: Vec::new() }).expect("a page");
+    for _ in 0..8 {
+        let child = Element { key: Vec::new(), value: Vec::new(), tag: id };
+        id = pages.append(&Node { is_leaf: false, elements: vec![child; 2] }).expect("a page");
+    }
+    let bucket =
+        Element { key: "key".into(), value: [id, 0].map(u64::to_le_bytes).concat(), tag: 1 };
+    let root = pages.append(&Node { is_leaf: true, elements: vec![bucket] }).expect("a page");
+    drop(pages.commit(root).expect("a writable file"));
+    let database = Database::open(file.path()).expect("a database");
+    assert_error(database.read(b"key"), "share a page");
+    assert_error(
+        database.visit_backwards(b"key", |_, _| ControlFlow::Continue(())),
+        "share a page",
+    );
+}
+
+#[test]
+fn a_revision_at_the_limit_of_its_type_is_an_error() {
+    let delete = |revision: i64| format!(r#"{{"delete":{{"revision":{revision},"key":"a"}}}}"#);
+    let begin = r#"{"begin":{"format":1,"timeline":"a.0","from":-9,"to":0}}"#;
+    for (after, revisions) in
+        [(-2, vec![i64::MAX]), (i64::MAX - 2, vec![i64::MAX - 1, i64::MAX, i64::MAX - 1])]
+    {
+        let lines: Vec<_> = revisions.into_iter().map(delete).collect();
+        let delta = format!("{begin}\n{}", lines.join("\n"));
+        assert_error(changes(delta.as_bytes(), after, i64::MAX, drop), "Missing");
+    }
 }
 
 #[test]

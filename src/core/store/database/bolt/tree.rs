@@ -30,7 +30,7 @@ impl Database {
     pub fn new(file: File) -> io::Result<Self> {
         let pages = Pages::new(file)?;
         let mut buckets = Vec::new();
-        walk(&pages, pages.read(pages.root()?)?, 0, &mut |bucket| {
+        Traversal::new(&pages).walk(pages.read(pages.root()?)?, 0, &mut |bucket| {
             buckets.push(bucket);
             Ok(())
         })?;
@@ -57,7 +57,8 @@ impl Database {
         bucket: &[u8],
         visit: &mut dyn FnMut(Vec<u8>, Vec<u8>) -> io::Result<()>,
     ) -> io::Result<()> {
-        walk(&self.pages, self.root(bucket)?, 0, &mut |element| visit(element.key, element.value))
+        let mut traversal = Traversal::new(&self.pages);
+        traversal.walk(self.root(bucket)?, 0, &mut |element| visit(element.key, element.value))
     }
 
     fn position(&self, bucket: &[u8]) -> io::Result<usize> {
@@ -92,6 +93,7 @@ impl Database {
         bucket: &[u8],
         mut visit: impl FnMut(&[u8], &[u8]) -> ControlFlow<()>,
     ) -> io::Result<()> {
+        let mut traversal = Traversal::new(&self.pages);
         let mut levels = vec![self.root(bucket)?];
         while let Some(node) = levels.last_mut() {
             match (node.elements.pop(), node.is_leaf) {
@@ -104,7 +106,7 @@ impl Database {
                 (Some(_), false) if levels.len() == MAX_DEPTH => {
                     return Err(corrupt("a branch leads to no leaf"));
                 }
-                (Some(child), false) => levels.push(self.pages.read(child.tag)?),
+                (Some(child), false) => levels.push(traversal.read(child.tag)?),
             }
         }
         Ok(())
@@ -147,20 +149,44 @@ impl Database {
     }
 }
 
-fn walk(
-    pages: &Pages,
-    node: Node,
-    depth: usize,
-    visit: &mut dyn FnMut(Element) -> io::Result<()>,
-) -> io::Result<()> {
-    if node.is_leaf {
-        return node.elements.into_iter().try_for_each(visit);
+/// One pass over a tree. It reads no more than the file has, because forged branches that share
+/// their children would take exponential time.
+struct Traversal<'a> {
+    pages: &'a Pages,
+    unread_bytes: u64,
+}
+
+impl<'a> Traversal<'a> {
+    fn new(pages: &'a Pages) -> Self {
+        Self { pages, unread_bytes: pages.size_bytes() }
     }
-    if depth == MAX_DEPTH {
-        return Err(corrupt("a branch leads to no leaf"));
+
+    fn read(&mut self, id: u64) -> io::Result<Node> {
+        let node = self.pages.read(id)?;
+        let size = node.size().max(self.pages.page_bytes) as u64;
+        let rest = self.unread_bytes.checked_sub(size);
+        self.unread_bytes = rest.ok_or_else(|| corrupt("several branches share a page"))?;
+        Ok(node)
     }
-    let mut children = node.elements.iter();
-    children.try_for_each(|child| walk(pages, pages.read(child.tag)?, depth + 1, visit))
+
+    fn walk(
+        &mut self,
+        node: Node,
+        depth: usize,
+        visit: &mut dyn FnMut(Element) -> io::Result<()>,
+    ) -> io::Result<()> {
+        if node.is_leaf {
+            return node.elements.into_iter().try_for_each(visit);
+        }
+        if depth == MAX_DEPTH {
+            return Err(corrupt("a branch leads to no leaf"));
+        }
+        for child in &node.elements {
+            let child = self.read(child.tag)?;
+            self.walk(child, depth + 1, visit)?;
+        }
+        Ok(())
+    }
 }
 
 /// The right edge of a tree that is being written. It holds about one page per level.
