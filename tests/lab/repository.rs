@@ -4,6 +4,9 @@ use std::path::{Path, PathBuf};
 
 use crate::command::{self, command};
 
+/// The directories of the Cargo workspaces. Each has a lock file that records the version.
+pub(crate) const WORKSPACES: [&str; 3] = [".", "src/core/plugin/fuzz", "src/core/store/fuzz"];
+
 /// Root of the workspace: two directories above this crate.
 pub fn root() -> PathBuf {
     // Cargo passes the crate's current directory at run time. The checkout may have moved since the

@@ -6,9 +6,6 @@ use super::{Error, failed};
 use crate::command::{self, command, run};
 use crate::repository;
 
-/// The directories with a lock file that records the version.
-const WORKSPACES: [&str; 2] = [".", "src/core/plugin/fuzz"];
-
 /// Sets the version in `Cargo.toml` and the lock files, and moves the changelog's unreleased
 /// entries to its section.
 pub fn prepare(version: &str) -> Result<(), Error> {
@@ -20,7 +17,7 @@ pub fn prepare(version: &str) -> Result<(), Error> {
     };
     edit("Cargo.toml", &|text| with_version(text, version))?;
     edit("CHANGELOG.md", &|text| with_section(text, version, today.trim()))?;
-    for workspace in WORKSPACES {
+    for workspace in repository::WORKSPACES {
         let mut update = command(&["cargo", "update", "--workspace"]);
         command::output(update.current_dir(repository::root().join(workspace)))?;
     }

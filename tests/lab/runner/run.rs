@@ -201,9 +201,13 @@ impl Run<'_> {
         const SCRIPT: &str = "find .cargo .ci .github src tests examples terragrunt-examples -type \
                               f \\( -name '*.sh' -o -path .ci/run \\) -not -path '*/.terra*' -exec \
                               shellcheck --external-sources --shell=bash --severity=warning {} +";
-        let mut format = workspace::cargo()?;
-        format.args(["fmt", "--all", "--check", "--", "-l"]);
-        suite::check(command::shown(&format), format)?;
+        for directory in repository::WORKSPACES {
+            let mut format = workspace::cargo()?;
+            format.current_dir(repository::root().join(directory));
+            format.arg("fmt").args((directory == ".").then_some("--all"));
+            format.args(["--check", "--", "-l"]);
+            suite::check(command::shown(&format), format)?;
+        }
         if self.preflight.lacks(preflight::SHELLCHECK).is_none() {
             let mut lint = command::command(&["sh", "-c", SCRIPT]);
             lint.current_dir(repository::root());

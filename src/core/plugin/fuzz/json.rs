@@ -4,8 +4,8 @@
 
 mod golden;
 
-use model::json::{from_json, from_slice, to_json};
 use libfuzzer_sys::fuzz_target;
+use model::json::{from_json, from_slice, to_json};
 
 fuzz_target!(|data: &[u8]| {
     let Some((ty, text)) = golden::split(data) else {
