@@ -49,6 +49,8 @@ fn activity(call: &str) -> &'static str {
         "Compact" => "compacting the key space",
         "ReadRbac" => "reading etcd's users and roles",
         "ChangeRbac" => "changing etcd's users and roles",
+        "ReadKeys" => "reading the keys",
+        "PutKeys" => "writing the keys",
         "FindV2Content" => "checking for etcd v2 data",
         "SetDataAside" => "moving the data directory aside",
         "ReadCopies" => "reading the copies of the data",

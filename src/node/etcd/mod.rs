@@ -5,6 +5,7 @@ pub(crate) mod defragment;
 pub(crate) mod download;
 pub(crate) mod drain;
 pub(crate) mod etcdctl;
+pub(crate) mod keys;
 mod local;
 pub(crate) mod maintenance;
 pub(crate) mod membership;

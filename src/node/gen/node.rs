@@ -245,6 +245,22 @@ pub mod node_server {
             tonic::Response<::messages::MemberResponse>,
             tonic::Status,
         >;
+        /// Reads the revision, the lease and a digest of the value of each key. Read-only.
+        async fn read_keys(
+            &self,
+            request: tonic::Request<::messages::KeysRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::ReadKeysResponse>,
+            tonic::Status,
+        >;
+        /// Puts each key that still has the given revision. It never deletes one.
+        async fn put_keys(
+            &self,
+            request: tonic::Request<::messages::KeysRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::PutKeysResponse>,
+            tonic::Status,
+        >;
         /// Checks a member's data for v2 API content. Read-only; the member may be running.
         async fn find_v2_content(
             &self,
@@ -1781,6 +1797,92 @@ pub mod node_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ChangeRbacSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/etcd_node.v1.Node/ReadKeys" => {
+                    #[allow(non_camel_case_types)]
+                    struct ReadKeysSvc<T: Node>(pub Arc<T>);
+                    impl<T: Node> tonic::server::UnaryService<::messages::KeysRequest>
+                    for ReadKeysSvc<T> {
+                        type Response = ::messages::ReadKeysResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<::messages::KeysRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::read_keys(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ReadKeysSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/etcd_node.v1.Node/PutKeys" => {
+                    #[allow(non_camel_case_types)]
+                    struct PutKeysSvc<T: Node>(pub Arc<T>);
+                    impl<T: Node> tonic::server::UnaryService<::messages::KeysRequest>
+                    for PutKeysSvc<T> {
+                        type Response = ::messages::PutKeysResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<::messages::KeysRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::put_keys(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = PutKeysSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -10,7 +10,9 @@ use super::{
 };
 use crate::{
     backup, ensure,
-    etcd::{copies, download, maintenance, membership, rbac, restore, restore_data, v2_store},
+    etcd::{
+        copies, download, keys, maintenance, membership, rbac, restore, restore_data, v2_store,
+    },
     failure::Failed,
     imager, install, observe,
     pki::{ca, certificate},
@@ -345,6 +347,21 @@ impl Node for Service {
             Ok(wire::MemberResponse { outcome })
         })
         .await
+    }
+
+    async fn read_keys(
+        &self,
+        request: Request<wire::KeysRequest>,
+    ) -> Answer<wire::ReadKeysResponse> {
+        Ok(Response::new(Box::pin(keys::read(&self.root, request.get_ref())).await?))
+    }
+
+    async fn put_keys(&self, request: Request<wire::KeysRequest>) -> Answer<wire::PutKeysResponse> {
+        let call = Call::new("PutKeys", &request);
+        let request = request.into_inner();
+        let call = call.of(&request.owner, "keys");
+        self.change_async(call, |root, _| async move { Box::pin(keys::put(&root, &request)).await })
+            .await
     }
 
     async fn find_v2_content(

@@ -8,9 +8,9 @@ use crate::{
         ControlUnitResponse, CopyDataResponse, CreateCertificateRequestResponse, EnsureResponse,
         EnterConsumerResponse, ForgetConsumerResponse, InitialiseCaResponse,
         InstallCertificateResponse, InstallResponse, MemberResponse, Outcome, PlaceCaResponse,
-        RemoveResponse, ReplayDeltasResponse, RestoreDataResponse, RunBackupScheduleResponse,
-        SealCaResponse, SealTokenKeyResponse, SetDataAsideResponse, SignResponse,
-        StageSnapshotResponse, TakeOverResponse, WriteJournalResponse,
+        PutKeysResponse, RemoveResponse, ReplayDeltasResponse, RestoreDataResponse,
+        RunBackupScheduleResponse, SealCaResponse, SealTokenKeyResponse, SetDataAsideResponse,
+        SignResponse, StageSnapshotResponse, TakeOverResponse, WriteJournalResponse,
     },
 };
 
@@ -56,6 +56,13 @@ by_outcome!(
 impl Summary for ReplayDeltasResponse {
     fn summary(&self) -> Option<String> {
         Some("replayed".to_owned())
+    }
+}
+
+impl Summary for PutKeysResponse {
+    fn summary(&self) -> Option<String> {
+        let count = self.was_put.iter().filter(|was_put| **was_put).count();
+        (count > 0).then(|| format!("put {count}"))
     }
 }
 

@@ -798,6 +798,55 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "ChangeRbac"));
             self.inner.unary(req, path, codec).await
         }
+        /// Reads the revision, the lease and a digest of the value of each key. Read-only.
+        pub async fn read_keys(
+            &mut self,
+            request: impl tonic::IntoRequest<::messages::KeysRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::ReadKeysResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/ReadKeys",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "ReadKeys"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Puts each key that still has the given revision. It never deletes one.
+        pub async fn put_keys(
+            &mut self,
+            request: impl tonic::IntoRequest<::messages::KeysRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::PutKeysResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/PutKeys",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("etcd_node.v1.Node", "PutKeys"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Checks a member's data for v2 API content. Read-only; the member may be running.
         pub async fn find_v2_content(
             &mut self,

@@ -595,6 +595,21 @@ impl Sent for proto::RemoveResponse {
         self.kept.make_printable();
     }
 }
+impl Sent for proto::ReadKeysResponse {
+    fn make_printable(&mut self) {
+        self.keys.make_printable();
+    }
+}
+impl Sent for proto::KeyFact {
+    fn make_printable(&mut self) {
+        self.value_sha256.make_printable();
+    }
+}
+impl Sent for proto::PutKeysResponse {
+    fn make_printable(&mut self) {
+        self.was_put.make_printable();
+    }
+}
 impl Sent for proto::CreateCertificateRequestResponse {
     fn make_printable(&mut self) {
     }

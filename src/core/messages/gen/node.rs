@@ -2463,6 +2463,68 @@ pub struct RemoveResponse {
     #[prost(bool, tag = "3")]
     pub host_clean: bool,
 }
+/// The keys of one transaction, within the cluster's limits.
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct KeyBatch {
+    #[prost(message, repeated, tag = "1")]
+    pub entries: ::prost::alloc::vec::Vec<KeyEntry>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct KeyEntry {
+    #[prost(bytes = "vec", tag = "1")]
+    pub key: ::prost::alloc::vec::Vec<u8>,
+    /// For PutKeys. Never stored on the host or logged.
+    #[prost(bytes = "vec", tag = "2")]
+    pub value: ::prost::alloc::vec::Vec<u8>,
+    /// For PutKeys: the key is written only if this is its mod revision. 0 requires that it is absent.
+    #[prost(int64, tag = "3")]
+    pub mod_revision: i64,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct KeysRequest {
+    /// The cluster's owner name, whose lock is kept until the call ends.
+    #[prost(string, tag = "1")]
+    pub owner: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "2")]
+    pub etcd: ::core::option::Option<EtcdQuery>,
+    /// etcd's cluster ID. A member of another cluster is sent nothing.
+    #[prost(uint64, tag = "3")]
+    pub cluster_id: u64,
+    #[prost(message, repeated, tag = "4")]
+    pub batches: ::prost::alloc::vec::Vec<KeyBatch>,
+    /// For PutKeys: nothing is written if the member's database could reach this size.
+    #[prost(uint64, tag = "5")]
+    pub quota_bytes: u64,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ReadKeysResponse {
+    /// One for each entry, in order.
+    #[prost(message, repeated, tag = "1")]
+    pub keys: ::prost::alloc::vec::Vec<KeyFact>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct KeyFact {
+    /// 0 if the key is absent.
+    #[prost(int64, tag = "1")]
+    pub mod_revision: i64,
+    #[prost(bool, tag = "2")]
+    pub has_lease: bool,
+    /// In hex.
+    #[prost(string, tag = "3")]
+    pub value_sha256: ::prost::alloc::string::String,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PutKeysResponse {
+    /// For each entry, in order, whether it was written.
+    #[prost(bool, repeated, tag = "1")]
+    pub was_put: ::prost::alloc::vec::Vec<bool>,
+}
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CreateCertificateRequestRequest {

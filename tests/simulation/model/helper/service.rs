@@ -192,6 +192,14 @@ impl Node for Helper {
         access::change_rbac(self, request.into_inner()).await
     }
 
+    async fn read_keys(&self, _: Request<wire::KeysRequest>) -> Answer<wire::ReadKeysResponse> {
+        self.unexpected("ReadKeys")
+    }
+
+    async fn put_keys(&self, _: Request<wire::KeysRequest>) -> Answer<wire::PutKeysResponse> {
+        self.unexpected("PutKeys")
+    }
+
     async fn find_v2_content(
         &self,
         request: Request<wire::FindV2ContentRequest>,
