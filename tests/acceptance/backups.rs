@@ -12,6 +12,7 @@ mod policy;
 mod restore;
 mod snapshots;
 mod stores;
+pub(crate) mod undo;
 
 use std::{
     error::Error,

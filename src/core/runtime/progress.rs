@@ -34,6 +34,7 @@ pub fn show_bars() {
 enum Unit {
     Bytes,
     Revisions,
+    Count,
 }
 
 /// The progress of one transfer or replay. Its bar is cleared when it is dropped.
@@ -62,6 +63,11 @@ impl Progress {
     /// Progress in etcd revisions.
     pub fn revisions(what: impl Into<String>) -> Self {
         Self::new(what.into(), Unit::Revisions)
+    }
+
+    /// Progress in whatever `what` names, such as keys.
+    pub fn count(what: impl Into<String>) -> Self {
+        Self::new(what.into(), Unit::Count)
     }
 
     fn new(what: String, unit: Unit) -> Self {
@@ -94,6 +100,7 @@ impl Progress {
                             "{msg} [{bar:24}] {binary_bytes} of {binary_total_bytes}, {eta} left"
                         }
                         Unit::Revisions => "{msg} [{bar:24}] revision {pos} of {len}",
+                        Unit::Count => "{msg} [{bar:24}] {pos} of {len}, {eta} left",
                     }));
                 }
                 bar.set_length(total);
@@ -184,6 +191,8 @@ fn amount(unit: Unit, done: u64, total: Option<u64>) -> String {
         }
         (Unit::Revisions, None) => format!("revision {done}"),
         (Unit::Revisions, Some(total)) => format!("revision {done} of {total}"),
+        (Unit::Count, None) => done.to_string(),
+        (Unit::Count, Some(total)) => format!("{done} of {total}"),
     }
 }
 

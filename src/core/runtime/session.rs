@@ -41,7 +41,7 @@ impl Session {
         dial: Option<Arc<dyn Dial>>,
     ) -> Self {
         let user = user();
-        let operator = operator(&user);
+        let operator = operator("apply", &user);
         Self {
             uses_ssh: dial.is_none(),
             pool: match dial {
@@ -51,6 +51,20 @@ impl Session {
             logins,
             relays_helper,
             operator,
+            origin: origin(&user),
+            stop: watch::Sender::new(false),
+        }
+    }
+
+    /// The session of a CLI command that takes locks. It shares the command's connections.
+    pub fn of_command(name: &str, logins: Logins, pool: Pool) -> Self {
+        let user = user();
+        Self {
+            uses_ssh: true,
+            pool,
+            logins,
+            relays_helper: false,
+            operator: operator(name, &user),
             origin: origin(&user),
             stop: watch::Sender::new(false),
         }
@@ -79,8 +93,8 @@ fn user() -> String {
 }
 
 /// Identifies this run to others that wait for its lock, such as "apply by root@ci pid 4711".
-fn operator(user: &str) -> String {
-    format!("apply by {user} pid {}", std::process::id())
+fn operator(command: &str, user: &str) -> String {
+    format!("{command} by {user} pid {}", std::process::id())
 }
 
 /// Identifies this run to later ones that find its unfinished creation, such as "root@ci in

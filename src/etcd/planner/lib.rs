@@ -28,11 +28,12 @@ pub mod problem;
 #[cfg(test)]
 mod properties;
 pub mod release;
+pub mod undo;
 pub mod units;
 
 pub use formats::{
     digest,
-    etcd::quorum,
+    etcd::{key, quorum},
     name,
     pki::{pin, revocation},
     system_user, text, timestamp,

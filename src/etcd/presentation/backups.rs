@@ -12,7 +12,10 @@ use crate::{
     tables::Cell,
 };
 
-fn table<const N: usize>(header: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
+pub(crate) fn table<const N: usize>(
+    header: [&str; N],
+    rows: impl Iterator<Item = [String; N]>,
+) -> String {
     let rows = std::iter::once(header.map(str::to_owned)).chain(rows);
     let rows: Vec<Vec<Cell>> = rows.map(|row| row.map(Cell::from).into()).collect();
     grid(&rows, Style::Plain)

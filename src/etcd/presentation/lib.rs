@@ -7,7 +7,9 @@ pub mod backups;
 #[cfg(test)]
 mod fixture;
 mod grid;
+pub mod history;
 pub mod html;
 pub mod monitoring;
 mod tables;
 pub mod terminal;
+pub mod undo;

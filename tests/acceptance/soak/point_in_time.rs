@@ -1,6 +1,6 @@
 //! Point-in-time recovery for Kubernetes, and with lost hosts, a KMS key and retention.
 
-use std::{fs, path::Path, process::Command};
+use std::{fs, path::Path};
 
 use cloud::Cloud;
 use lab::{Home, peers::program::Program};
@@ -16,6 +16,7 @@ use crate::{
     backups::{
         TAKE, found, peak_heap_kib,
         point_in_time::{GUIDE, Scene, timelines},
+        undo,
     },
     operations::nodes::on,
 };
@@ -53,20 +54,12 @@ fn an_api_server_gets_a_deleted_namespace_back() -> Outcome {
     until("the namespace is deleted", || ask(host, namespace, &[]).is_err())?;
     scene.point(2)?;
 
-    // The guide's search shows the creation, the update and the deletion.
-    for delta in found(&scene.bucket.path("etcd/demo.deltas"), ".delta.age") {
-        fs::copy(&delta, site.directory().join(delta.file_name().ok_or("a name")?))?;
-    }
-    let search = code(GUIDE, "## Restore to a revision", "shell")?.concat();
-    let path = format!("{}:/usr/bin:/bin", scene.age.programs.display());
-    let mut shell = Command::new("/bin/sh");
-    let lines =
-        shell.args(["-ec", &search]).current_dir(site.directory()).env("PATH", path).output()?;
-    let lines = String::from_utf8(lines.stdout)?;
-    assert!(
-        lines.contains(r#"{"put":{"revision":"#) && lines.contains(r#"{"delete":{"revision":"#),
-        "{lines}"
-    );
+    // The guide's search shows the creation, the update and the deletion, and `undo` refuses.
+    let search = demo_code(GUIDE, "## Restore to a revision", "shell")?.concat();
+    let changes = undo::run(site, &search)?.text;
+    assert!(changes.contains(" put ") && changes.contains(" delete "), "{changes}");
+    let command = format!("undo demo / --to-revision {} --key-file identity.txt", before.revision);
+    undo::run(site, &command)?.expect_output("covers keys of Kubernetes");
 
     // The API server keeps running. The list comes from its watch cache, which must notice the
     // restore.
@@ -124,6 +117,12 @@ fn the_chain_survives_lost_hosts_and_restores_on_new_ones() -> Outcome {
         metrics.is_ok_and(|metrics| metrics.contains(expected))
     })?;
     assert_eq!(found(&scene.bucket.path("etcd/demo"), ".db.age").len(), 1);
+
+    // Both commands decrypt with KMS, and `undo` needs only a majority of the hosts.
+    undo::run(site, "history demo color --values")?.expect_output("color = red");
+    undo::run(site, "undo demo color --to-revision 2 --overwrite --yes")?.expect_ok();
+    assert_eq!(second.etcdctl(&["get", "color", "--print-value-only"])?, "green");
+    second.etcdctl(&["put", "color", "blue"])?;
 
     for host in &site.hosts()[1..3] {
         host.kill()?;

@@ -55,6 +55,11 @@ impl Logins {
         Self { default, profiles, pins: Mutex::default() }
     }
 
+    /// The only login of a CLI command.
+    pub fn of_command(settings: Settings) -> Self {
+        Self { default: settings, profiles: BTreeMap::new(), pins: Mutex::default() }
+    }
+
     /// How to reach a node. A diagnostic points at an attribute of the node.
     pub fn target(&self, node: &NodeConfig) -> Result<SshTarget, Diagnostic> {
         let mut target = self.settings(node)?.target(node)?;

@@ -81,6 +81,7 @@ pub use spec::config::{Config, CredentialFiles};
 pub use spec::directories::Directories;
 pub use spec::disks::{Disks, Paths};
 pub use spec::migration::Migration;
+pub use spec::request_limits::RequestLimits;
 pub use spec::restore::{DiskSource, Restore, Restored};
 pub use spec::trust::{Trust, roots as kept_roots, server_name, stem as kept_stem};
 pub use spec::{ClientNames, Spec};
@@ -100,6 +101,7 @@ pub use state::network::reachability::{
     client_ports, cut_off, firewall_hint as firewall_hint_for_peers, former_peer_ports, peer_ports,
 };
 pub use state::old_cluster::{OldPeer, may_have_old_members, old_peer};
+pub(crate) use state::{lineage::relation, split_brain::split_brain};
 pub use step::{Removal, Step};
 pub use takeover::{
     Credentials, needs_copies, options_of, original_certificates, server_certificates,

@@ -3,7 +3,8 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, Parser, Subcommand, ValueEnum};
+use clap::{ArgGroup, Args, Parser, Subcommand, ValueEnum};
+use planner::undo::Prefix;
 
 /// Deploys and operates etcd clusters on your own hosts.
 ///
@@ -34,6 +35,10 @@ pub(super) enum Command {
     /// List the recovery windows in a bucket, or write a plain snapshot of any point in them. Needs
     /// no hosts and no state
     Recover(Box<RecoverArguments>),
+    /// List the changes of the keys below a prefix, from the deltas in the bucket
+    History(Box<HistoryArguments>),
+    /// Write deleted or overwritten keys back from a backup, while the cluster keeps serving
+    Undo(Box<UndoArguments>),
     /// Find clusters and CAs on hosts and print the configuration that imports them
     Discover(DiscoverArguments),
     /// Install this binary into a plugin directory of OpenTofu and Terraform
@@ -125,21 +130,8 @@ pub(super) struct RecoverArguments {
     /// The bucket of its backup schedule. Credentials come from the standard AWS credential chain
     #[arg(long)]
     pub(super) bucket: String,
-    /// The prefix in the bucket
-    #[arg(long)]
-    pub(super) prefix: Option<String>,
-    /// The region of the bucket
-    #[arg(long)]
-    pub(super) region: Option<String>,
-    /// The endpoint of S3-compatible storage
-    #[arg(long, value_name = "URL")]
-    pub(super) endpoint: Option<String>,
-    /// Whether to use path-style requests (default: only with an endpoint)
-    #[arg(long, value_name = "BOOL")]
-    pub(super) path_style: Option<bool>,
-    /// The CA certificate of the endpoint
-    #[arg(long, value_name = "FILE")]
-    pub(super) ca_file: Option<String>,
+    #[command(flatten)]
+    pub(super) place: PlaceArguments,
     /// The number of backups to list
     #[arg(long, value_name = "COUNT", default_value_t = 20)]
     pub(super) limit: usize,
@@ -158,15 +150,124 @@ pub(super) struct RecoverArguments {
     /// Stop at this revision
     #[arg(long, value_name = "REVISION", requires = "output")]
     pub(super) to_revision: Option<i64>,
+    #[command(flatten)]
+    pub(super) keys: KeyArguments,
+    /// Disable etcd's authentication in the snapshot, so that its keys can be read without a login
+    #[arg(long, requires = "output")]
+    pub(super) disable_auth: bool,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct HistoryArguments {
+    #[command(flatten)]
+    pub(super) subject: PrefixArguments,
+    /// The start of the period: a duration before now, or a time in RFC 3339 format
+    #[arg(long, value_name = "TIME", default_value = "1h")]
+    pub(super) since: String,
+    /// The end of the period, in the same forms (default: now)
+    #[arg(long, value_name = "TIME")]
+    pub(super) until: Option<String>,
+    /// Also print the values, which may be secrets
+    #[arg(long)]
+    pub(super) values: bool,
+    /// Print each changed key as JSON
+    #[arg(long)]
+    pub(super) json: bool,
+    #[command(flatten)]
+    pub(super) source: ScheduleArguments,
+}
+
+#[derive(Debug, Args)]
+#[command(group(ArgGroup::new("target").required(true).multiple(true)))]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
+pub(super) struct UndoArguments {
+    #[command(flatten)]
+    pub(super) subject: PrefixArguments,
+    /// Take the keys as of this revision
+    #[arg(long, value_name = "REVISION", group = "target")]
+    pub(super) to_revision: Option<i64>,
+    /// Take the keys as of the last recovery point at or before this time, in RFC 3339 format
+    #[arg(long, value_name = "TIME", group = "target", conflicts_with = "to_revision")]
+    pub(super) to_time: Option<String>,
+    /// Take the keys of the backup with this path, which needs no deltas, or of the newest
+    /// recovery point with `latest`. With a revision or a time, start from that backup
+    #[arg(long, value_name = "BACKUP", group = "target")]
+    pub(super) from: Option<String>,
+    /// Also replace keys that have another value now
+    #[arg(long)]
+    pub(super) overwrite: bool,
+    /// List all keys that differ, and write none
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    /// Write without asking
+    #[arg(long)]
+    pub(super) yes: bool,
+    /// Allow keys of Kubernetes and Patroni
+    #[arg(long)]
+    pub(super) allow_managed_keys: bool,
+    #[command(flatten)]
+    pub(super) source: ScheduleArguments,
+    #[command(flatten)]
+    pub(super) login: LoginArguments,
+}
+
+/// Some keys of a cluster.
+#[derive(Debug, Args)]
+pub(super) struct PrefixArguments {
+    /// The name of the cluster
+    pub(super) cluster: String,
+    #[arg(value_name = "KEY_PREFIX", help = "The start of the keys. Write a byte as `\\xNN`")]
+    pub(super) key_prefix: Prefix,
+}
+
+/// Where a command finds a cluster's backups, if the state has its schedule.
+#[derive(Debug, Args)]
+pub(super) struct ScheduleArguments {
+    /// A state file, a directory to search for state files, or - for standard input (default:
+    /// ./terraform.tfstate, or else .state of the enclosing Terragrunt tree)
+    #[arg(long = "state", value_name = "PATH", value_delimiter = ',')]
+    pub(super) states: Vec<String>,
+    /// The name of the backup schedule (default: the first with deltas, or else with a bucket)
+    #[arg(long, value_name = "NAME")]
+    pub(super) schedule: Option<String>,
+    #[command(flatten)]
+    pub(super) keys: KeyArguments,
+    /// The bucket. This and the following flags override the schedule's settings
+    #[arg(long)]
+    pub(super) bucket: Option<String>,
+    #[command(flatten)]
+    pub(super) place: PlaceArguments,
+}
+
+/// The settings of a bucket, apart from its name.
+#[derive(Debug, Args)]
+pub(super) struct PlaceArguments {
+    /// The prefix in the bucket
+    #[arg(long)]
+    pub(super) prefix: Option<String>,
+    /// The region of the bucket
+    #[arg(long)]
+    pub(super) region: Option<String>,
+    /// The endpoint of S3-compatible storage
+    #[arg(long, value_name = "URL")]
+    pub(super) endpoint: Option<String>,
+    /// Whether to use path-style requests (default: only with an endpoint)
+    #[arg(long, value_name = "BOOL")]
+    pub(super) path_style: Option<bool>,
+    /// The CA certificate of the endpoint
+    #[arg(long, value_name = "FILE")]
+    pub(super) ca_file: Option<String>,
+}
+
+/// How a command decrypts backups.
+#[derive(Debug, Args)]
+pub(super) struct KeyArguments {
     /// The age private key that decrypts the backups
     #[arg(long, value_name = "FILE")]
     pub(super) key_file: Option<String>,
     /// A file with the passphrase that decrypts the backups
     #[arg(long, value_name = "FILE")]
     pub(super) passphrase_file: Option<String>,
-    /// Disable etcd's authentication in the snapshot, so that its keys can be read without a login
-    #[arg(long, requires = "output")]
-    pub(super) disable_auth: bool,
     /// The region of the replica that decrypts, for a multi-Region KMS key
     #[arg(long, value_name = "REGION")]
     pub(super) kms_region: Option<String>,

@@ -7,6 +7,7 @@ mod discover;
 mod doctor;
 mod go_syntax;
 mod install;
+mod keys;
 mod login;
 mod mirror;
 mod status;
@@ -89,6 +90,8 @@ fn execute(command: Command) -> CommandResult {
         Command::Backup(arguments) => backups::take::run(&arguments),
         Command::Backups(arguments) => backups::list::run(&arguments),
         Command::Recover(arguments) => backups::recover::run(&arguments),
+        Command::History(arguments) => keys::history::run(&arguments),
+        Command::Undo(arguments) => keys::undo::run(&arguments),
         Command::Discover(arguments) => discover::run(&arguments),
         Command::Install { directory } => {
             Ok(install::run(directory.as_deref(), &login::helpers()?)?.into())

@@ -19,6 +19,8 @@ mod takeover;
 pub(crate) mod unused;
 mod work;
 
+pub(crate) use observe::member as member_query;
+
 use std::{sync::Arc, time::Duration};
 
 use formats::mutex::lock_ignoring_poison;

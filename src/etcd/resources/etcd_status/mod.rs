@@ -13,6 +13,6 @@ mod survey;
 
 pub(crate) use access::HostAccess;
 pub(crate) use data_source::EtcdStatus;
-pub(crate) use resource::{Depth, Desired, Scope};
+pub(crate) use resource::{Depth, Desired, Resource, Scope};
 pub(crate) use state_file::{Error as StateError, resources_in_state};
 pub(crate) use survey::Survey;

@@ -20,7 +20,7 @@ use crate::{
     etcd_client_certificate::EtcdClientCertificate,
     etcd_cluster::EtcdCluster,
     etcd_step_ca::EtcdStepCa,
-    on_hosts::{ResourceType, read_only::ExpectedLogin},
+    on_hosts::{ResourceType, generation, read_only::ExpectedLogin},
 };
 
 /// How many facts are collected.
@@ -58,6 +58,8 @@ pub(crate) struct Scope {
 pub(crate) struct Resource {
     pub(crate) desired: Desired,
     pub(crate) nodes: BTreeMap<String, NodeConfig>,
+    /// That of its state. Releases before 0.4.0 have none.
+    pub(crate) generation: Option<u32>,
     pub(super) login: ExpectedLogin,
 }
 
@@ -79,7 +81,13 @@ fn read_as<K: ResourceType>(
     let read = K::read(&config, &Archives::default(), &mut Diagnostics::new());
     let desired = read.desired?;
     let login = ExpectedLogin::of::<K>(&config, &desired);
-    Some(Resource { desired: wrap(Box::new(desired)), nodes: read.nodes.entries, login })
+    let generation = generation::own(config.as_ref());
+    Some(Resource {
+        desired: wrap(Box::new(desired)),
+        nodes: read.nodes.entries,
+        generation,
+        login,
+    })
 }
 
 impl Resource {

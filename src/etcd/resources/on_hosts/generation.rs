@@ -25,9 +25,12 @@ use super::{
 };
 use crate::remote::{hosts::observe_records, requests::ensure};
 
+pub(crate) fn own(state: &Common) -> Option<u32> {
+    state.generation.cloned()?.try_into().ok()
+}
+
 pub(super) fn age(state: &Common, observed: &Observed) -> StateAge {
-    let own = state.generation.cloned().and_then(|number| number.try_into().ok());
-    StateAge::of(state.id.as_deref().unwrap_or_default(), own, observed)
+    StateAge::of(state.id.as_deref().unwrap_or_default(), own(state), observed)
 }
 
 /// Leaves out secrets, and the arguments that can change without an apply on the hosts.

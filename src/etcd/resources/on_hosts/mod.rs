@@ -7,7 +7,7 @@ mod attributes;
 mod create;
 mod delete;
 pub(crate) mod deletion;
-mod generation;
+pub(crate) mod generation;
 pub(crate) mod identity;
 pub(crate) mod import;
 mod joining;

@@ -81,6 +81,8 @@ pub(crate) struct Backup {
     pub(crate) written_s: Option<i64>,
     /// The highest incarnation of the restored cluster in the bucket.
     pub(crate) listed_incarnation: u32,
+    /// Whether the bucket shows that it is from the restored cluster or one of its ancestors.
+    pub(crate) is_of_lineage: bool,
 }
 
 /// The newest saved users, roles and revocations of the cluster.
@@ -110,6 +112,9 @@ pub(crate) struct Replay {
     pub(crate) deltas: Vec<Backup>,
     /// The last revision to apply.
     pub(crate) revision: i64,
+    /// The first known time after that revision was written, in Unix seconds. `None` if only the
+    /// snapshot is restored.
+    pub(crate) written_by_s: Option<i64>,
     /// Sentences for the plan.
     pub(crate) remarks: Vec<String>,
     /// Describes the writes after the recovery point, for the plan.
@@ -133,6 +138,7 @@ impl Backup {
             saved: Saved::default(),
             written_s: None,
             listed_incarnation: 0,
+            is_of_lineage: false,
         }
     }
 

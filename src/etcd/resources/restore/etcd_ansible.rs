@@ -71,6 +71,7 @@ pub(super) async fn open(keys: &Keys<'_>, place: Place, name: &str) -> Result<Ba
         offline_sha256,
         written_s: None,
         listed_incarnation: 1,
+        is_of_lineage: false,
     })
 }
 

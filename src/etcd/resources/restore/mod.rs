@@ -3,6 +3,7 @@
 mod access;
 mod backup;
 mod etcd_ansible;
+pub(crate) mod period;
 pub(crate) mod point_in_time;
 
 use std::path::PathBuf;
@@ -90,7 +91,11 @@ impl Error {
         } else {
             Diagnostic::error(summary, format!("{cause} Nothing was changed. {hint}").trim())
         };
-        diagnostic.at(BLOCK.member(attribute))
+        let diagnostic = diagnostic.at(BLOCK.member(attribute));
+        match self {
+            Self::NoIdentity(_) | Self::NoPassphrase(_) => crate::secrets_hint::add(diagnostic),
+            _ => diagnostic,
+        }
     }
 
     /// The summary of the diagnostic, and the attribute of the `restore` block to attach it to.
@@ -190,10 +195,7 @@ pub(crate) async fn find(
     })
 }
 
-async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Result<Backup, Error> {
-    if block.source.s3.is_null() {
-        return local(block, from).await;
-    }
+async fn open_bucket(block: &RestoreConfig) -> Result<(S3, Bucket), Error> {
     let s3 = block.source.s3.or_default();
     let mut diagnostics = Diagnostics::new();
     let settings = s3.place.checked(&mut diagnostics);
@@ -203,8 +205,15 @@ async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Res
             diagnostic.detail()
         )));
     }
-    let credentials = s3.key.credentials();
-    let bucket = Bucket::open(&settings, credentials.as_ref()).await?;
+    let bucket = Bucket::open(&settings, s3.key.credentials().as_ref()).await?;
+    Ok((settings, bucket))
+}
+
+async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Result<Backup, Error> {
+    if block.source.s3.is_null() {
+        return local(block, from).await;
+    }
+    let (settings, bucket) = open_bucket(block).await?;
     let keys = Keys::new(block, Some(&settings));
     let cluster = match block.cluster.known() {
         Some(name) => Name::parse(name).map_err(|error| Error::Config(error.to_string()))?,
@@ -270,6 +279,7 @@ async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Res
         saved,
         written_s: catalogue.written_s(&choice.snapshot),
         listed_incarnation: catalogue.incarnation(&subject.lineage.id),
+        is_of_lineage: catalogue.is_of(&subject.lineage, &choice),
         ..keys.backup(place, name, Some(manifest)).await?
     })
 }
@@ -417,6 +427,7 @@ impl<'a> Keys<'a> {
             offline_sha256: None,
             written_s: None,
             listed_incarnation: 1,
+            is_of_lineage: false,
         })
     }
 }

@@ -105,32 +105,37 @@ impl Deltas<'_> {
     ) -> Result<Replay, Error> {
         let mut replay = Replay::default();
         if let Some((recovery, target)) = choice.recovery.as_ref().zip(target) {
-            let folder = format!("{}{}", self.folder, recovery.series);
-            let paths = self
-                .catalogue
-                .delta_files
-                .iter()
-                .flatten()
-                .map(|file| file.path.as_str())
-                .collect();
-            for entries in recovery.deltas.chunks(CONCURRENT_CHECKS) {
-                let opened = entries.iter().map(|entry| self.open(&paths, &folder, entry));
-                replay.deltas.extend(try_join_all(opened).await?);
-            }
+            let entries: Vec<_> =
+                recovery.deltas.iter().map(|entry| (recovery.series.as_str(), entry)).collect();
+            replay.deltas = self.open_all(&entries).await?;
             replay.remarks.push(recovery.describe(target));
             replay.lost_writes = Some(recovery.lost_writes(target));
             replay.revision = recovery.revision;
+            replay.written_by_s = Some(recovery.written_by_s);
         }
         Ok(replay)
+    }
+
+    /// Opens deltas, each of which is given with its series.
+    pub(super) async fn open_all(&self, entries: &[(&str, &Entry)]) -> Result<Vec<Backup>, Error> {
+        let files = self.catalogue.delta_files.iter().flatten();
+        let paths = files.map(|file| file.path.as_str()).collect();
+        let mut deltas = Vec::new();
+        for entries in entries.chunks(CONCURRENT_CHECKS) {
+            let opened = entries.iter().map(|(series, entry)| self.open(&paths, series, entry));
+            deltas.extend(try_join_all(opened).await?);
+        }
+        Ok(deltas)
     }
 
     /// Checks that a delta can be decrypted.
     async fn open(
         &self,
         paths: &BTreeSet<&str>,
-        folder: &str,
+        series: &str,
         entry: &Entry,
     ) -> Result<Backup, Error> {
+        let folder = format!("{}{series}", self.folder);
         let name = entry.path();
         let path = format!("{folder}{}", entry.manifest());
         let listed = path.strip_prefix(&self.folder);

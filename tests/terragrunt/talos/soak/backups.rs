@@ -264,6 +264,7 @@ fn a_stream_that_is_cut_stores_nothing_and_a_failing_bucket_leaves_a_local_copy(
     }
     until("etcd is back", || nodes.etcd_shell(11, "etcdctl get a").is_ok())?;
     scene.command("backup luna")?.expect_ok();
+    expect_refusal(&scene.command("undo luna /a --from latest")?, "is a Talos cluster");
     let status = scene.command("status luna")?;
     assert!(status.is_ok() && status.text.contains("ready    luna"), "{status}");
 

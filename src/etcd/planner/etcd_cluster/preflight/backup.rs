@@ -14,9 +14,6 @@ use crate::{
     release::version,
 };
 
-/// etcd's default for `max-request-bytes`.
-const DEFAULT_MAX_REQUEST_BYTES: u64 = 3 << 19;
-
 /// The first version whose `etcdutl` has [`backup::revision_flags`].
 const FIRST_WITH_BUMP: Version = Version::new(3, 5, 10);
 
@@ -60,10 +57,7 @@ pub fn check_backup(desired: &Desired, backup: &backup::Manifest) -> Option<Diag
         return Some(refusal);
     }
     let request = "max-request-bytes";
-    let limit = match desired.options.number(request) {
-        0 => DEFAULT_MAX_REQUEST_BYTES,
-        chosen => chosen,
-    };
+    let limit = desired.request_limits().bytes;
     let previous = backup.limits.get(request);
     if let Some(previous) = previous.filter(|previous| **previous > limit) {
         return refuse(

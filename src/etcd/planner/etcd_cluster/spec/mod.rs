@@ -11,6 +11,7 @@ pub(crate) mod disks;
 pub(crate) mod metrics;
 pub(crate) mod migration;
 pub(crate) mod password_only;
+pub(crate) mod request_limits;
 pub(crate) mod restore;
 mod revertible;
 pub(crate) mod trust;

@@ -10,7 +10,7 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         render::files::effective,
-        spec::config::Config,
+        spec::{config::Config, request_limits::RequestLimits},
         takeover::options::{is_enabled, options_of, urls},
     },
     name::NodeKey,
@@ -28,7 +28,10 @@ const LISTENERS: [(&str, &str); 3] = [
 ];
 
 /// Limits on requests, with etcd's defaults.
-const LIMITS: [(&str, u64); 2] = [("max-request-bytes", 1_572_864), ("max-txn-ops", 128)];
+const LIMITS: [(&str, u64); 2] = [
+    ("max-request-bytes", RequestLimits::DEFAULT.bytes),
+    ("max-txn-ops", RequestLimits::DEFAULT.operations),
+];
 
 /// The losses of one member.
 pub(super) fn find(

@@ -1,40 +1,33 @@
 //! The `recover` command, which needs only the bucket.
 
-use std::{error::Error, io::BufReader, path::Path};
+use std::path::Path;
 
 use futures::{StreamExt as _, stream};
-use model::{Attr, Number};
+use model::Number;
 use planner::{
-    backup::{
-        Catalogue, ClusterIdentity, Lineage, RestoreConfig, RestoreSource, RestoreTestResult,
-        S3Download, S3Place, folder,
-    },
+    backup::{Catalogue, ClusterIdentity, Lineage, RestoreConfig, RestoreTestResult, folder},
     etcd_status::{BackupListing, RecoveryWindow, StoredBackup, Timestamp},
     name::Name,
 };
 use runtime::progress::Progress;
-use store::{Bucket, Checked, ChunkReader, database};
-use tokio::{
-    io::{AsyncReadExt as _, AsyncWriteExt as _},
-    sync::mpsc,
-};
+use store::{Bucket, database};
 
+use super::read::{self, Failure, explain};
 use crate::{
     clock::now_ms,
     command::{CommandResult, arguments::RecoverArguments},
     restore::{self, Backup, Subject, point_in_time},
 };
 
-type Failure = Box<dyn Error>;
-
 pub(in crate::command) fn run(arguments: &RecoverArguments) -> CommandResult {
     let name = Name::parse(&arguments.cluster)?;
-    let config = config(arguments)?;
-    let mut diagnostics = point_in_time::check(&config);
-    let settings = config.source.s3.or_default().place.checked(&mut diagnostics);
-    if let Some(diagnostic) = diagnostics.0.iter().find(|diagnostic| diagnostic.is_error()) {
-        return Err(format!("{}: {}", diagnostic.summary, diagnostic.detail()).into());
-    }
+    let config = RestoreConfig {
+        from: arguments.from.clone().into(),
+        to_time: arguments.to_time.clone().into(),
+        to_revision: arguments.to_revision.map(Number::from).into(),
+        ..read::block(&arguments.bucket, &arguments.place, &arguments.keys, None)?
+    };
+    let settings = read::check(&config)?;
     let text = tokio::runtime::Runtime::new()?.block_on(Box::pin(async {
         if let Some(output) = &arguments.output {
             let found = restore::find(
@@ -70,55 +63,6 @@ pub(in crate::command) fn run(arguments: &RecoverArguments) -> CommandResult {
         })
     }))?;
     Ok(text.into())
-}
-
-/// Formats an error so that it names the command's flags instead of attributes.
-fn explain(error: &restore::Error) -> String {
-    match error {
-        restore::Error::NoIdentity(name) => {
-            format!("{name} is encrypted with age: pass --key-file")
-        }
-        restore::Error::NoPassphrase(name) => {
-            format!("{name} is encrypted with a passphrase: pass --passphrase-file")
-        }
-        restore::Error::WrongPassphrase(name) => format!("the passphrase does not decrypt {name}"),
-        restore::Error::Identity(why) => format!("--key-file is invalid: {why}"),
-        other => other.to_string(),
-    }
-}
-
-/// The arguments as a `restore` block.
-fn config(arguments: &RecoverArguments) -> Result<RestoreConfig, Failure> {
-    let file = |path: &Option<String>| -> Result<Attr<String>, Failure> {
-        let Some(path) = path else {
-            return Ok(Attr::Null);
-        };
-        let bytes = input::read(path, input::TEXT_FILE_BYTES)
-            .map_err(|error| format!("reading {path} failed: {error}"))?;
-        Ok(Attr::from(planner::text::line(&planner::text::decode(bytes))))
-    };
-    let place = S3Place {
-        bucket: arguments.bucket.clone().into(),
-        prefix: arguments.prefix.clone().into(),
-        region: arguments.region.clone().into(),
-        endpoint: arguments.endpoint.clone().into(),
-        path_style: arguments.path_style.into(),
-        ca_certificate: file(&arguments.ca_file)?,
-    };
-    Ok(RestoreConfig {
-        from: arguments.from.clone().into(),
-        to_time: arguments.to_time.clone().into(),
-        to_revision: arguments.to_revision.map(Number::from).into(),
-        source: RestoreSource {
-            identity: file(&arguments.key_file)?,
-            passphrase: file(&arguments.passphrase_file)?,
-            s3: S3Download { place, ..S3Download::default() }.into(),
-            kms_credentials: Attr::Null,
-        },
-        kms_endpoint: arguments.kms_endpoint.clone().into(),
-        kms_region: arguments.kms_region.clone().into(),
-        ..RestoreConfig::default()
-    })
 }
 
 /// Lists as many of the latest backups as there are `revisions`.
@@ -158,62 +102,19 @@ async fn write(backup: &Backup, output: &Path, disables_auth: bool) -> Result<()
     }
     let (file, path) =
         tempfile::NamedTempFile::new_in(output.parent().unwrap_or(output))?.into_parts();
-    let mut file = tokio::fs::File::from_std(file);
-    let mut content = Checked::default();
-    let progress = Progress::bytes("downloading the snapshot");
-    let mut done = 0;
-    each_piece(backup, async |piece| {
-        done += piece.len() as u64;
-        progress.at(done, Some(backup.size()));
-        content.take(&piece);
-        Ok(file.write_all(&piece).await?)
-    })
-    .await?;
-    file.flush().await?;
-    drop(progress);
-    let found = content.finish()?.sha256;
-    let expected = backup.sha256();
-    if !expected.is_empty() && found != expected {
-        return Err("the snapshot's checksum does not match its manifest".into());
-    }
+    read::download(backup, file).await?;
     if !backup.replay.deltas.is_empty() {
-        let (sender, pieces) = mpsc::channel(4);
         let place = path.to_path_buf();
         let revision = backup.replay.revision;
-        let replay = tokio::task::spawn_blocking(move || {
-            let progress = Progress::revisions("replaying the deltas");
-            let deltas = BufReader::new(ChunkReader::new(pieces));
+        let progress = Progress::revisions("replaying the deltas");
+        read::with_deltas(&backup.replay.deltas, move |deltas| {
             database::recover(&place, deltas, revision, |reached| {
                 progress.at(reached.unsigned_abs(), Some(revision.unsigned_abs()));
             })
-        });
-        for delta in &backup.replay.deltas {
-            if sender.is_closed() {
-                break;
-            }
-            // The replay reports why it has stopped reading.
-            each_piece(delta, async |piece| sender.send(Ok(piece)).await.or(Ok(()))).await?;
-        }
-        drop(sender);
-        replay.await??;
+        })
+        .await?;
     }
     database::Database::open(&path)?.prepare_for_manual_use(disables_auth)?;
     std::fs::File::open(&path)?.sync_all()?;
     Ok(path.persist_noclobber(output)?)
-}
-
-async fn each_piece(
-    backup: &Backup,
-    mut take: impl AsyncFnMut(Vec<u8>) -> Result<(), Failure>,
-) -> Result<(), Failure> {
-    let (mut content, feeding) = backup.read().await?;
-    loop {
-        let mut piece = Vec::with_capacity(256 << 10);
-        if content.read_buf(&mut piece).await? == 0 {
-            return Ok(feeding
-                .await?
-                .map_err(|why| format!("{} cannot be read: {why}", backup.name))?);
-        }
-        take(piece).await?;
-    }
 }

@@ -251,7 +251,7 @@ pub(super) fn recorded_calls(desired: &Desired, key: &NodeKey) -> RecordedCalls 
 }
 
 /// How the helper on a node's host reaches its member.
-pub(super) fn member(desired: &Desired, key: &NodeKey) -> EtcdQuery {
+pub(crate) fn member(desired: &Desired, key: &NodeKey) -> EtcdQuery {
     if desired.change.ends_takeover {
         let before = desired.with(|next| {
             next.trust = Trust::PreviousTool;

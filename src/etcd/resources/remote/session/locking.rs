@@ -26,6 +26,7 @@
 
 use std::{
     fmt::Display,
+    ops::Deref,
     sync::{
         Mutex,
         atomic::{AtomicBool, Ordering},
@@ -40,17 +41,22 @@ use host::{
     rpc,
 };
 use planner::{name::NodeKey, quorum::Quorum};
-use runtime::{diagnostics::HostError, executor::Ensure, session::new_id};
+use runtime::{
+    diagnostics::HostError,
+    executor::Ensure,
+    hosts::Hosts,
+    session::{Session, new_id},
+};
 
-use crate::remote::{facts::Facts, hosts::Hosts};
+use crate::{context::Context, remote::facts::Facts};
 
 /// How long to wait for another apply of the same resource. A killed apply releases its locks when
 /// its helpers notice, which takes seconds.
 const LOCK_WAIT_MS: u32 = 20_000;
 
 /// The lock of a resource, held by the helpers on its hosts.
-pub(crate) struct Locked<'a> {
-    hosts: &'a Hosts,
+pub(crate) struct Locked<'a, C = Context> {
+    hosts: &'a Hosts<C>,
     name: String,
     /// Distinguishes this change from others in the same process.
     token: String,
@@ -68,11 +74,11 @@ pub(crate) struct Locked<'a> {
 ///
 /// # Errors
 /// [`HostError`] if another run has it, or if fewer than a majority can be reached.
-pub(crate) async fn lock<'a>(
-    hosts: &'a Hosts,
+pub(crate) async fn lock<'a, C: Deref<Target = Session> + Send + Sync>(
+    hosts: &'a Hosts<C>,
     name: &str,
     facts: &Facts,
-) -> Result<Locked<'a>, HostError> {
+) -> Result<Locked<'a, C>, HostError> {
     let (locked, count) = lock_reached(hosts, name, facts).await?;
     if locked.is_sufficient(count) {
         return Ok(locked);
@@ -93,11 +99,11 @@ pub(crate) async fn lock<'a>(
 ///
 /// # Errors
 /// [`HostError`] if another run has it.
-pub(crate) async fn lock_reached<'a>(
-    hosts: &'a Hosts,
+pub(crate) async fn lock_reached<'a, C: Deref<Target = Session> + Send + Sync>(
+    hosts: &'a Hosts<C>,
     name: &str,
     facts: &Facts,
-) -> Result<(Locked<'a>, usize), HostError> {
+) -> Result<(Locked<'a, C>, usize), HostError> {
     // An attempt that waits for nothing cannot deadlock, so it needs no order.
     let attempt = Locked::new(hosts, name, facts);
     if let Ok(taken) = attempt.take_all().await {
@@ -130,9 +136,9 @@ struct Taken {
     unreachable: Option<HostError>,
 }
 
-impl<'a> Locked<'a> {
+impl<'a, C: Deref<Target = Session> + Send + Sync> Locked<'a, C> {
     /// A lock that no host holds yet.
-    fn new(hosts: &'a Hosts, name: &str, facts: &Facts) -> Self {
+    fn new(hosts: &'a Hosts<C>, name: &str, facts: &Facts) -> Self {
         let mut order: Vec<(&str, &NodeKey)> = facts
             .iter()
             .filter_map(|(key, fact)| Some((fact.known()?.machine_id.as_str(), key)))

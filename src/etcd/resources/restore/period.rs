@@ -1,0 +1,37 @@
+//! Finds and opens the deltas of a period, without a snapshot.
+
+use std::ops::RangeInclusive;
+
+use planner::backup::{
+    RestoreConfig,
+    delta::{self, RecoveryTarget, Span, Unavailable},
+};
+
+use super::{Backup, Error, Keys, Subject, open_bucket, point_in_time::Deltas};
+
+/// The span of a period in Unix seconds, and one opened delta for each of its entries.
+pub(crate) async fn find(
+    block: &RestoreConfig,
+    subject: Subject<'_>,
+    period: &RangeInclusive<i64>,
+) -> Result<(Span, Vec<Backup>), Error> {
+    let (settings, bucket) = open_bucket(block).await?;
+    let catalogue = Box::pin(bucket.catalogue(&settings.prefix, subject.name)).await?;
+    let folder = delta::folder(&settings.prefix, subject.name);
+    if catalogue.delta_files.is_none() {
+        let doing = format!("listing {folder}");
+        return Err(store::Error::new(store::ErrorKind::Denied, doing, "access is denied").into());
+    }
+    // As for a restore, the state and the bucket must agree on the current incarnation.
+    if let Err(disputed @ (Unavailable::LaterIncarnation { .. } | Unavailable::Abandoned { .. })) =
+        catalogue.choose(&subject.lineage, RecoveryTarget::Latest)
+    {
+        return Err(disputed.into());
+    }
+    let span = catalogue.span(&subject.lineage, period).ok_or(Unavailable::NoWindow)?;
+    let keys = Keys::new(block, Some(&settings));
+    let deltas = Deltas { bucket: &bucket, keys: &keys, catalogue: &catalogue, folder };
+    let entries: Vec<_> = span.deltas.iter().map(|one| (one.series.as_str(), &one.entry)).collect();
+    let opened = Box::pin(deltas.open_all(&entries)).await?;
+    Ok((span, opened))
+}
