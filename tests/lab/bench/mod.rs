@@ -21,6 +21,7 @@ mod restarts;
 mod restore;
 mod sizes;
 mod talos;
+mod undo;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -113,6 +114,8 @@ pub enum Part {
     Sizes,
     /// A member's memory and write latency while a delta catches up. Needs 20 GB of disk.
     Deltas,
+    /// `undo` of 1,000 keys from a backup of 2 GB. Needs 16 GB of disk.
+    Undo,
     /// Talos images.
     Images,
     /// A backup of a Talos cluster.
@@ -133,6 +136,9 @@ pub fn run(home: &Home, runs: usize, parts: &[Part], is_quick: bool) -> Result<F
     }
     if parts.contains(&Part::Deltas) {
         disk::require("deltas", delta::DISK_GB, &directories)?;
+    }
+    if parts.contains(&Part::Undo) {
+        disk::require("undo", undo::DISK_GB, &directories)?;
     }
     prerequisite::for_hosts(home)?;
     let home = &if is_quick { home.clone() } else { home.for_benchmarks() };
@@ -181,6 +187,9 @@ pub fn run(home: &Home, runs: usize, parts: &[Part], is_quick: bool) -> Result<F
     }
     if parts.contains(&Part::Recovery) {
         recovery::measure(runs, home, &provider, &archives, &mut figures)?;
+    }
+    if parts.contains(&Part::Undo) {
+        undo::measure(runs, home, &provider, &archives, &mut figures)?;
     }
     if parts.contains(&Part::Talos) {
         talos::measure(runs, home, &provider, &mut figures)?;

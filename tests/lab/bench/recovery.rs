@@ -20,7 +20,7 @@ use crate::{
 pub(super) const DISK_GB: u64 = 24;
 
 /// 5,000 transactions of 100 values of 4 kB.
-const FILL: &str = r"export VALUE=$(base64 -w0 /dev/urandom | head -c 4000)
+pub(super) const FILL: &str = r"export VALUE=$(base64 -w0 /dev/urandom | head -c 4000)
 seq 5000 | xargs -P 4 -I% sh -c '{ echo; for key in $(seq 100); do echo put /registry/%/$key $VALUE
 done; echo; echo; } | etcdctl --command-timeout=60s txn > /dev/null'";
 
