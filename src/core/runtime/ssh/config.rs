@@ -62,10 +62,12 @@ pub struct Connection {
     /// Default: `false`.
     #[tf(optional)]
     pub trust_on_first_use: Attr<bool>,
-    /// A jump host through which all hosts are reached. Conflicts with `jump_host`.
+    /// The jump host through which all hosts are reached. Use it if there is one, and `jump_host`
+    /// if there are several. The two conflict.
     #[tf(block)]
     pub bastion: Attr<JumpHostConfig>,
-    /// A chain of jump hosts, in the order in which they are connected. Conflicts with `bastion`.
+    /// A chain of jump hosts, in the order in which they are connected. For a single one, use
+    /// `bastion`. The two conflict.
     #[tf(block)]
     pub jump_host: List<JumpHostConfig>,
 }

@@ -51,9 +51,9 @@ pub struct RestoreConfig {
     /// hosts, the cluster is [restored there](../guides/when-hosts-die.md#all-hosts-are-lost).
     #[tf(optional)]
     pub gone_nodes: List<String>,
-    /// Arbitrary string, such as the addresses of the new hosts. A block that remains from a
-    /// recovery on new hosts is no consent to another one, unless this value changes. Unlike
-    /// `trigger`, it never replaces the data of a running cluster.
+    /// Arbitrary string, such as the addresses of the new hosts. If you keep this block after a
+    /// recovery on new hosts and lose those hosts too, change this value to allow the next
+    /// recovery. Unlike `trigger`, it never replaces the data of a running cluster.
     #[tf(optional)]
     pub confirm_recovery: Attr<String>,
     /// Name of the cluster that was backed up. Default: the `name` of this cluster.

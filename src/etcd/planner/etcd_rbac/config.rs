@@ -42,7 +42,8 @@ pub struct Config {
     #[tf(optional, computed, description = describe_nodes(NODES, &[MACHINE]))]
     pub nodes: Nodes,
     /// The permissions of each role, with the arguments of a `permission` block:
-    /// `{ app = [{ prefix = "/app/", access = "read" }] }`.
+    /// `{ app = [{ prefix = "/app/", access = "read" }] }`. Use this and `users` for rules that
+    /// come from variables, and the blocks `role` and `user` for rules that you write out.
     #[tf(optional)]
     pub roles: Attr<BTreeMap<String, Permissions>>,
     /// The roles of each user: `{ app = ["app"] }`.

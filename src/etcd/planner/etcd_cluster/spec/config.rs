@@ -65,7 +65,8 @@ pub struct Config {
     /// Whether a client certificate must contain the cluster's client name. If `false`, members
     /// accept every certificate from the CA, including those of its other clusters and those that
     /// [a previous tool](../guides/migrate-from-etcd-ansible.md) requested. Changing it triggers a
-    /// rolling restart. Default: `true`.
+    /// rolling restart. Default: `true`. **Deprecated:** use `client_admission = "ca"` instead of
+    /// `false`.
     #[tf(optional)]
     pub verify_client_name: Attr<bool>,
     /// Provisioner password of a step-ca that this provider does not manage. It is needed whenever
@@ -142,7 +143,7 @@ pub struct Config {
     /// password](../guides/authentication.md#password-only-clients), over TLS. Members then ignore
     /// client certificates, so clients that are identified by one, such as kube-apiserver, lose
     /// access. Authentication must already be enabled. Changing it triggers a rolling restart.
-    /// Default: `false`.
+    /// Default: `false`. **Deprecated:** use `client_admission = "password"` instead of `true`.
     #[tf(optional)]
     pub password_only_clients: Attr<bool>,
     /// Hour of the day (UTC) at which systemd timers defragment the members, one at a time. A
@@ -175,8 +176,9 @@ pub struct Config {
     pub restart_trigger: Attr<String>,
     /// The etcd user that the provider, backups and timers authenticate as. Set it to `root`, the
     /// only accepted value, to use [`etcd_rbac`](rbac.md) or if authentication is already enabled.
-    /// Changing it reissues the client certificates on the members' hosts without a restart, and
-    /// takes effect unless `take_over` is set. Default: `<name>.client.etcd.internal`, which is
+    /// Changing it reissues the client certificates on the members' hosts without a restart.
+    /// While `take_over` is set, the provider keeps using the previous tool's certificates, so a
+    /// change has no effect until you remove that. Default: `<name>.client.etcd.internal`, which is
     /// also the default user of clients.
     #[tf(optional)]
     pub admin_user: Attr<String>,
