@@ -16,15 +16,15 @@ use tests::{Outcome, Run, Site, cluster::while_writing, newcomer::Newcomer, page
 
 use crate::backups::{Age, TAKE, filled, found, guide};
 
-const GUIDE: &str = "docs/guides/getting-started.md";
+const GUIDE: &str = "docs/guides/upgrade-provider.md";
 
-/// The data-safety repair of 0.2.2. The changelog lists every repair that a plan may show.
+/// The data-safety repair of 0.2.2. The guide lists every repair that a plan may show.
 const TMPFILES: &str = "install the tmpfiles.d rule on ";
 
 /// The repair that every release before 0.6.0 needs.
 const TIMER_HELPER: &str = "update etcd-node for the timers on ";
 
-/// The changelog's "Upgrading from a pre-release build".
+/// The guide's "From a build before 0.1.0".
 const PRE_RELEASE: [&str; 7] = [
     TMPFILES,
     "prepare the host of ",
@@ -154,7 +154,7 @@ fn check_upgrade(case: &Case) -> Outcome {
     scene.copy_modules(&repository::root())?;
     scene.follow("tofu init")?;
     if case.name == "v0" {
-        // Its modules passed other values for three settings. The changelog lists this update.
+        // Its modules passed other values for three settings. The guide lists this update.
         scene.apply_only(stores_settings)?;
     }
     scene.follow("tofu plan -detailed-exitcode && tofu apply")?;
@@ -291,7 +291,7 @@ impl<'a> Scene<'a> {
     /// Follows the guide, and applies the repairs. The modules are still those of the release.
     fn upgrade_provider(&self, case: &Case) -> Outcome {
         self.user.install()?;
-        let upgraded = self.follow(&code(GUIDE, "## Upgrade the provider", "shell")?[0])?;
+        let upgraded = self.follow(&code(GUIDE, "## Install the release", "shell")?[0])?;
         upgraded.expect_output(concat!("etcd v", env!("CARGO_PKG_VERSION")));
         let plan = if case.has_safe_helper() { "No changes." } else { TIMER_HELPER.trim_end() };
         upgraded.expect_output(plan);
@@ -316,7 +316,7 @@ impl<'a> Scene<'a> {
             let action = &change["actions"][0];
             assert!(
                 action == "no-op" || (action == "update" && is_expected(change)),
-                "{} has a change that the changelog does not list: {shown}",
+                "{} has a change that the guide does not list: {shown}",
                 resource["address"]
             );
         }
