@@ -1,4 +1,4 @@
-# Runs the soak in shards. Running a job again resumes it. See CONTRIBUTING.md.
+# Runs the soak in shards. Running a job again resumes it. See tests/README.md.
 name: soak
 on:
   schedule:

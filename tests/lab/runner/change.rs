@@ -1,7 +1,7 @@
 //! Which tests a change to the repository concerns. This orders the tests in CI, and decides which
 //! verdicts still hold.
 //!
-//! CONTRIBUTING.md states the rule as a table.
+//! tests/README.md states the rule as a table.
 
 use std::collections::BTreeSet;
 

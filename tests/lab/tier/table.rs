@@ -14,7 +14,7 @@ use crate::repository;
 pub const FILE: &str = "tests/tiers.tsv";
 
 const HEADER: &str =
-    "# tier\tprocessor seconds\ttest, or a prefix that ends in ::\tneeds (see CONTRIBUTING.md)\n";
+    "# tier\tprocessor seconds\ttest, or a prefix that ends in ::\tneeds (see tests/README.md)\n";
 
 /// The table could not be read or written.
 #[derive(Debug, thiserror::Error)]
