@@ -22,21 +22,19 @@ fn the_readme_leads_from_a_release_to_a_cluster() -> Outcome {
     for end in ["SHA256SUMS", "linux_amd64.zip", "manifest.json"] {
         check.expect_output(&format!("{stem}{end}"));
     }
-    create_the_cluster_of_the_readme(&site, &newcomer)?;
+    apply_the_quickstart(&site, &newcomer)?;
     frozen::keep(&newcomer.home().join("examples/quickstart"), site.hosts())?;
     site.down()
 }
 
-fn create_the_cluster_of_the_readme(site: &Site, newcomer: &Newcomer<'_>) -> Outcome {
-    let usage = code("README.md", "## Use it on your hosts", "shell")?;
-    let [trust, apply, check] = &usage[..] else {
-        return Err(format!("three blocks of commands: {usage:?}").into());
-    };
-    newcomer.follow(trust)?.expect_ok();
-    let applied = newcomer.follow(apply)?;
+fn apply_the_quickstart(site: &Site, newcomer: &Newcomer<'_>) -> Outcome {
+    newcomer.follow(&code(GUIDE, "## 3.", "shell")?[0])?.expect_ok();
+    let commands = code(GUIDE, "## 5.", "shell")?;
+    let hosts = r#"echo 'hosts = ["10.0.1.10", "10.0.1.11", "10.0.1.12"]' > terraform.tfvars"#;
+    let applied = newcomer.follow(&format!("cd examples/quickstart\n{hosts}\n{}", commands[0]))?;
     applied.expect_ok();
     applied.expect_output("Apply complete! Resources: 2 added");
-    let health = site.hosts()[0].root_text(&["sh", "-c", &newcomer.read(check)])?;
+    let health = site.hosts()[0].root_text(&["sh", "-c", &commands[1].replace("k8s", "demo")])?;
     assert_eq!(health.matches("is healthy").count(), 3, "{health}");
     Ok(())
 }
@@ -57,7 +55,13 @@ fn get_started_when_installed(
     newcomer.follow(&code(GUIDE, "## 3.", "shell")?[0])?.expect_ok();
     let expected = newcomer.read(&change(code(GUIDE, "## 4.", "terraform")?.concat()));
     fs::write(newcomer.home().join("main.tf"), &expected)?;
-    newcomer.follow(&code(GUIDE, "## 5.", "shell")?[0])?.expect_ok();
+    let created = newcomer.follow(&code(GUIDE, "## 5.", "shell")?[0])?;
+    created.expect_ok();
+    // A caller may have renamed the cluster.
+    let shown = newcomer.read(&code(GUIDE, "## 5.", "text")?[0]);
+    for line in shown.lines().filter(|line| *line != "..." && !line.contains("k8s")) {
+        created.expect_output(line.trim());
+    }
     Ok(expected)
 }
 
@@ -74,7 +78,7 @@ mod soak {
         let installed = newcomer.follow(&install.replace("URL", "file://$HOME/repository"))?;
         installed.expect_ok();
         installed.expect_output("is installed for OpenTofu and Terraform");
-        create_the_cluster_of_the_readme(&site, &newcomer)?;
+        get_started_when_installed(&newcomer, |text| text)?;
         site.down()
     }
 

@@ -211,6 +211,10 @@ fn a_change_of_tuning_rolls_through_one_member_at_a_time() -> Outcome {
     for line in readme[0].lines().filter(|line| line.trim() != "...") {
         assert!(printed.contains(&words(line)), "{line:?} is not in {plan}");
     }
+    let status: Vec<String> = site.tool(&["status"])?.text.lines().map(words).collect();
+    for heading in readme[1].lines().filter(|line| line.starts_with("HEALTH")) {
+        assert!(status.contains(&words(heading)), "{heading:?} is not in {status:?}");
+    }
     assert_eq!(plan.text.matches("one at a time").count(), 1, "{plan}");
     assert!(!plan.text.contains("Warning"), "{plan}");
     assert!(plan.text.lines().count() <= 40, "{plan}");

@@ -1,6 +1,5 @@
-//! One user follows the README and the guides in sequence. A second user repeats that on the same
-//! hosts. Each starts with the zip of a release and an SSH key in an otherwise empty home
-//! directory.
+//! One user follows the guides in sequence. A second user repeats that on the same hosts. Each
+//! starts with the zip of a release and an SSH key in an otherwise empty home directory.
 
 use std::{error::Error, fs};
 
@@ -32,20 +31,9 @@ fn follow_twice(cli: Cli) -> Outcome {
     site.cli = cli;
     let bucket = Bucket::start_at(site.lab.network().ok_or("a network")?.gateway(Family::V4))?;
     for _ in 0..2 {
-        readme(&Newcomer::new(&site)?)?;
         guides(&site, &Newcomer::new(&site)?, &bucket)?;
     }
     site.down()
-}
-
-fn readme(user: &Newcomer<'_>) -> Outcome {
-    user.install()?;
-    let commands = [
-        &code("README.md", "## Use it on your hosts", "shell")?[..2],
-        &code(START, "## 4.", "shell")?,
-    ];
-    user.follow(&commands.concat().join("\n"))?.expect_ok();
-    Ok(())
 }
 
 fn guides(site: &Site, user: &Newcomer<'_>, bucket: &Bucket) -> Outcome {
