@@ -182,8 +182,11 @@ fn a_mocked_issuer_is_valid_and_an_unreachable_one_is_reported_at_plan() -> Outc
     site.run(&["test", "-no-color"])?.expect_ok();
     let guide = "docs/guides/many-clusters.md";
     let mock = tests::page::code(guide, "### Test a module without hosts", "hcl")?.concat();
-    let test = MOCKED[1].1.replace("mock_provider \"etcd\" {}", &mock);
-    site.write(MOCKED[1].0, &test.replace("name == \"k8s\"", "members[\"1\"].name == \"k8s-1\""))?;
+    let mocked = MOCKED[1].1.replace("mock_provider \"etcd\" {}", &mock);
+    site.write(
+        MOCKED[1].0,
+        &mocked.replace("name == \"k8s\"", "members[\"1\"].name == \"k8s-1\""),
+    )?;
     site.run(&["test", "-no-color"])?.expect_ok();
     let host = site.hosts()[0].address().to_string();
     let text = STAND_IN.replace("HOST", &host);
