@@ -14,7 +14,7 @@ use model::Diagnostics;
 use self::{
     access::{announcement, password_only},
     changes::{ca_rotation, client_address, migration, readdress},
-    hosts::{drained, older_copy, superseded},
+    hosts::{drained, older_copy, quorum_returned, superseded},
     new_cluster::{leftovers, unsupported},
 };
 use crate::{
@@ -56,6 +56,7 @@ const CHECKS: &[Row<Find>] = &[
     row(&[Stage::PlanChange], checks::allowed_changes),
     row(&[Stage::PlanChange], checks::lost_cluster),
     row(&[Stage::PlanCreation, Stage::Creation, Stage::PlanChange], checks::backup_to_restore),
+    row(&[Stage::PlanChange], quorum_returned::check),
     row(&[Stage::PlanChange], older_copy::check_change),
     row(&[Stage::PlanCreation], older_copy::check_creation),
     // This does not run at plan time, because the same apply may create the new machine. Recovery

@@ -6,6 +6,7 @@ pub(crate) mod loopback;
 pub(crate) mod lost_ledger;
 pub(crate) mod machine_loss;
 pub(crate) mod older_copy;
+pub(crate) mod quorum_returned;
 pub(crate) mod registration;
 pub(crate) mod superseded;
 pub(crate) mod total_loss;
