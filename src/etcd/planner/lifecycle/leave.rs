@@ -36,7 +36,7 @@ pub fn forgotten_command<'a>(
 /// Makes a shell command for a host without a ledger entry fail once the resource is back there.
 pub(crate) fn unless_managed(owner: &str, command: &str) -> String {
     format!(
-        "if grep -qsF '\"{owner}\"' /var/lib/etcd-node/ledger.json; then echo 'outdated: this host \
-         has {owner} again' >&2; false; else {command}; fi"
+        "if grep -qsF '\"{owner}\"' /var/lib/etcd-node/ledger.json /etc/etcd-node/ledger.json; \
+         then echo 'outdated: this host has {owner} again' >&2; false; else {command}; fi"
     )
 }

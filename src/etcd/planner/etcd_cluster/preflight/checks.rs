@@ -21,7 +21,7 @@ use crate::{
                 migration, readdress,
             },
             hosts::{
-                data_directories, lost_ledger::cleanup_command, superseded, total_loss,
+                data_directories, lost_ledger, superseded, total_loss,
                 unapplied::check_any_host_observed, unsaved_move, user::check_user,
             },
             new_cluster::{
@@ -238,11 +238,7 @@ pub(super) fn resumed_creation(view: &View, _: &ClusterState<'_>, diagnostics: &
 pub(super) fn lost_ledger(view: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = &view.desired;
     for key in forgotten(state) {
-        let fallback = format!(
-            " If there is no backup and the other members are healthy, remove the member from its \
-             host by running this as root, then apply to rejoin it:\n  {}",
-            leave::unless_managed(&names::owner(&desired.name), &cleanup_command(desired, key))
-        );
+        let fallback = lost_ledger::fallback(state, key);
         let what = format!("Cluster {}", desired.name);
         creation::forgotten(&what, &desired.nodes[key].host, &fallback, diagnostics);
     }
