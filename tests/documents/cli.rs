@@ -9,6 +9,8 @@ use crate::{check, root};
 /// These flags have one section, instead of a row under each command.
 const SSH_OPTIONS: &str = "SSH options";
 
+const TABLE_HEAD: &str = "\n| Argument | Description |\n|---|---|\n";
+
 /// The commands of the helper that only systemd and the provider run.
 const INTERNAL: [&str; 5] = ["report", "stop", "record-start", "proxy", "serve"];
 
@@ -46,7 +48,7 @@ fn table<'a>(arguments: impl Iterator<Item = &'a Arg>) -> String {
     let mut text = String::new();
     for argument in arguments.filter(|argument| argument.get_id() != "help") {
         if text.is_empty() {
-            text += "\n| Argument | Description |\n|---|---|\n";
+            text += TABLE_HEAD;
         }
         let _ = writeln!(text, "| `{}` | {} |", syntax(argument), description(argument));
     }
@@ -57,15 +59,39 @@ fn is_for_ssh(argument: &Arg) -> bool {
     argument.get_help_heading() == Some(SSH_OPTIONS)
 }
 
-fn section(command: &Command) -> String {
+/// The first of the `earlier` commands that has this flag with the same description.
+fn first_use<'a>(argument: &Arg, earlier: &[&'a Command]) -> Option<&'a str> {
+    let is_same = |other: &Arg| {
+        other.get_long().is_some()
+            && other.get_id() != "help"
+            && syntax(other) == syntax(argument)
+            && description(other) == description(argument)
+    };
+    let command = earlier.iter().find(|command| command.get_arguments().any(is_same))?;
+    Some(command.get_name())
+}
+
+fn section(command: &Command, earlier: &[&Command]) -> String {
     let uses_ssh = command.get_arguments().any(is_for_ssh);
+    let arguments = || command.get_arguments().filter(|argument| !is_for_ssh(argument));
+    let mut rows = table(arguments().filter(|argument| first_use(argument, earlier).is_none()));
+    for name in earlier.iter().map(|other| other.get_name()) {
+        let shared = arguments().filter(|argument| first_use(argument, earlier) == Some(name));
+        let flags: Vec<String> = shared.map(syntax).collect();
+        if flags.is_empty() {
+            continue;
+        }
+        if rows.is_empty() {
+            rows += TABLE_HEAD;
+        }
+        let _ = writeln!(rows, "| `{}` | As for [`{name}`](#{name}). |", flags.join("`, `"));
+    }
     format!(
-        "\n## {}\n\n{}.{}\n\n```text\n{}\n```\n{}",
+        "\n## {}\n\n{}.{}\n\n```text\n{}\n```\n{rows}",
         command.get_name(),
         command.get_about().expect("every command has a help text"),
         if uses_ssh { " It also takes the [SSH options](#ssh-options)." } else { "" },
         command.clone().render_usage().to_string().trim_start_matches("Usage: "),
-        table(command.get_arguments().filter(|argument| !is_for_ssh(argument))),
     )
 }
 
@@ -77,7 +103,11 @@ fn check_reference(page: &str, source: &str, mut definition: Command, omitted: &
     let mut text = fs::read_to_string(root().join("docs").join(page)).expect("the page");
     text.truncate(text.find(&marker).expect("the marker") + marker.len());
     let commands = definition.get_subcommands().filter(|command| !command.is_hide_set());
-    text.extend(commands.filter(|command| !omitted.contains(&command.get_name())).map(section));
+    let commands: Vec<&Command> =
+        commands.filter(|command| !omitted.contains(&command.get_name())).collect();
+    for (index, command) in commands.iter().enumerate() {
+        text += &section(command, &commands[..index]);
+    }
     let status = definition.find_subcommand("status").expect("both binaries have it");
     let options = table(status.get_arguments().filter(|argument| is_for_ssh(argument)));
     if !options.is_empty() {
