@@ -1,5 +1,5 @@
 # A CA and a three-member cluster with mutual TLS, on three hosts that are reachable over SSH.
-# `cargo lab demo` applies this. It is the cluster of docs/guides/getting-started.md, with variables.
+# `cargo lab demo` applies this. It follows docs/guides/getting-started.md, with variables.
 #
 #   tofu init
 #   tofu apply -var 'hosts=["10.0.1.10","10.0.1.11","10.0.1.12"]'

@@ -77,7 +77,7 @@ variable "http_gateway" {
 }
 
 variable "password_only_clients" {
-  description = "Whether clients log in with only a password, which requires authentication. If null, they need a certificate."
+  description = "Deprecated: use client_admission. Whether clients log in with only a password, which requires authentication. If null, they need a certificate."
   type        = bool
   default     = null
 }
@@ -119,7 +119,7 @@ variable "certificate_dir" {
 }
 
 variable "verify_client_name" {
-  description = "Whether a client certificate must contain the cluster's client name. If null, it must."
+  description = "Deprecated: use client_admission. Whether a client certificate must contain the cluster's client name. If null, it must."
   type        = bool
   default     = null
 }
