@@ -96,7 +96,7 @@ fn context() -> String {
 
 /// Blocks that need other providers, modules or files, or that configure something else. Only their
 /// syntax is checked here.
-const ELSEWHERE: [&str; 13] = [
+const ELSEWHERE: [&str; 14] = [
     "/cluster.hcl\n",
     ".tfvars\n",
     "client_hosts",
@@ -105,6 +105,7 @@ const ELSEWHERE: [&str; 13] = [
     "module",
     "list \"",
     "provider_installation",
+    "mock_provider",
     "secrets = {",
     "artifact_overrides",
     "nameservers",
