@@ -17,16 +17,17 @@ pub(crate) fn fallback(state: &ClusterState<'_>, key: &NodeKey) -> String {
     let desired = state.desired;
     let forgotten = forgotten(state);
     let others = state.healthy_nodes().filter(|other| !forgotten.contains(other));
-    if others.count() < Quorum::of(desired.nodes.len()).size() {
-        return " Keep the member and its data: it can only rejoin while the other members are a \
-                quorum."
-            .to_owned();
-    }
-    format!(
-        " If there is no backup, run this as root on that host, which removes the member and moves \
-         its data aside. Then apply to rejoin it:\n  {}",
-        leave::unless_managed(&names::owner(&desired.name), &cleanup_command(state, key))
-    )
+    let command = leave::unless_managed(&names::owner(&desired.name), &cleanup_command(state, key));
+    let steps = if others.count() >= Quorum::of(desired.nodes.len()).size() {
+        "If there is no backup, run this as root on that host while the other members are healthy. \
+         It removes the member and moves its data aside. Then apply to rejoin it"
+    } else {
+        "If there is no backup, the member cannot rejoin: the others are not a quorum. If they \
+         are only down, start them and plan again. The last resort is an outage: save a snapshot \
+         with etcdctl, run this as root on that host, which removes the member and moves its data \
+         aside, and restore the snapshot"
+    };
+    format!(" {steps}:\n  {command}")
 }
 
 /// The shell command that removes a member and its own files from a host without a ledger, so that
@@ -83,9 +84,10 @@ mod tests {
     }
 
     #[test]
-    fn no_command_is_printed_for_a_member_that_the_quorum_needs() {
+    fn a_member_that_the_quorum_needs_is_not_told_to_rejoin() {
         for advice in [advice(&["1"], &["2"]), advice(&["1", "2"], &[])] {
-            assert!(advice.starts_with(" Keep the member") && !advice.contains("systemctl"));
+            assert!(advice.contains("an outage: save a snapshot"), "{advice}");
+            assert!(!advice.contains("apply to rejoin"), "{advice}");
         }
     }
 }
