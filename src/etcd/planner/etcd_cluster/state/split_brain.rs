@@ -1,10 +1,11 @@
 //! States left by manual intervention that only an operator can resolve.
 
-use formats::etcd::quorum::Quorum;
+use formats::{etcd::quorum::Quorum, generation::Generation};
 
 use crate::{
     etcd_cluster::{
         blocker::{Blocker, Discard, Location, Split},
+        names,
         state::{
             cluster::ClusterState,
             inputs::{
@@ -141,16 +142,21 @@ fn forced_and_stopped(state: &ClusterState<'_>) -> Option<Split> {
     })
 }
 
+/// The command expires with the next completed apply, which has either kept this side or replaced
+/// its data.
 fn discard(state: &ClusterState<'_>, key: &NodeKey) -> Discard {
-    Discard {
-        node: Location::of(state.desired, key),
-        command: discard_command(
-            &state.desired.name,
-            key,
-            &state.located(key).disks,
-            state.host(key),
-        ),
+    let name = &state.desired.name;
+    let host = state.host(key);
+    let mut command = discard_command(name, key, &state.located(key).disks, host);
+    if let Some(host) = host {
+        command = format!(
+            "if [ \"0$(stat -c %Y {} 2>/dev/null)\" -gt {} ]; then echo 'outdated: an apply has \
+             completed since' >&2; false; else {command}; fi",
+            Generation::path(&names::owner(name)),
+            host.now_ms / 1000
+        );
     }
+    Discard { node: Location::of(state.desired, key), command }
 }
 
 /// The only member waits for a second voter that never started. etcd refuses such an addition in
