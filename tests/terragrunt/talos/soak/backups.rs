@@ -141,6 +141,7 @@ impl BackedUp {
         self.run(&format!("({}) &\n{}\nwait $!", blocks[1], blocks[2]))?.expect_ok();
         assert_eq!(self.cluster.voters()?, 3);
         let keys = self.cluster.site().etcd_shell(13, "etcdctl get --prefix --keys-only /test/")?;
+        self.run(&blocks[3])?.expect_ok();
         Ok(keys.split_whitespace().map(str::to_owned).collect())
     }
 }
