@@ -95,18 +95,23 @@ mod soak {
         let site = Site::running("rejoin")?;
         site.member(1).etcdctl(&["put", "key", "value"])?;
         // The first of two joins while the other is not in the member list.
+        let mut other_side = String::new();
         for removed in [&[3][..], &[2, 3]] {
             remove(&site, removed)?;
             if removed.len() > 1 {
                 // A removed majority is indistinguishable from the other side of a
                 // `force-new-cluster`.
-                site.plan()?.expect_output("Split brain");
-                for key in removed {
-                    let data = format!("/var/lib/etcd/etcd-demo-{key}");
-                    let script =
-                        format!("systemctl stop etcd-demo-{key} && mv {data} {data}.before");
-                    site.hosts()[key - 1].root_text(&["sh", "-ec", &script])?;
-                }
+                let split = site.plan()?;
+                split.expect_output("Split brain");
+                let command = |key: usize| {
+                    let stop = format!("systemctl stop etcd-demo-{key} ");
+                    let line = split.text.lines().find(|line| line.contains(&stop));
+                    line.map(|line| line.trim_start_matches('│')).ok_or("a printed command")
+                };
+                other_side = command(1)?.to_owned();
+                site.hosts()[1].root_text(&["sh", "-c", command(2)?])?;
+                let script = "systemctl stop etcd-demo-3 && mv $0 $0.before";
+                site.hosts()[2].root_text(&["sh", "-ec", script, "/var/lib/etcd/etcd-demo-3"])?;
             }
             let plan = site.plan()?;
             assert_eq!(plan.code, 2, "{plan}");
@@ -135,6 +140,35 @@ mod soak {
                 })?;
             }
         }
+        let late = site.hosts()[0].root(&["sh", "-c", &other_side])?;
+        assert!(String::from_utf8_lossy(&late.stderr).contains("outdated"), "{late:?}");
+        site.expect_no_change()?;
+        site.down()
+    }
+
+    #[test]
+    fn the_restore_block_of_an_old_checkout_is_refused() -> Outcome {
+        let site = Site::running("checkout")?;
+        let member = site.member(1);
+        member.etcdctl(&["snapshot", "save", "/root/snapshot.db"])?;
+        let saved = member.host.root_directory().join("root/snapshot.db");
+        fs::copy(saved, site.directory().join("snapshot.db"))?;
+        let plain = fs::read_to_string(site.directory().join("main.tf"))?;
+        let [monday, tuesday] = ["monday", "tuesday"].map(|trigger| {
+            let source = "from = \"./snapshot.db\"";
+            site.with(&format!("restore {{\n {source}\n trigger = \"{trigger}\"\n }}"))
+        });
+        let monday = monday?;
+        for configuration in [&monday, &tuesday?, &plain] {
+            site.write("main.tf", configuration)?;
+            site.apply()?.expect_ok();
+        }
+        member.etcdctl(&["put", "key", "later"])?;
+        site.write("main.tf", &monday)?;
+        let apply = site.apply()?;
+        assert_eq!(apply.code, 1, "{apply}");
+        apply.expect_output("has already been restored with this trigger");
+        assert!(member.etcdctl(&["get", "key"])?.ends_with("later"));
         site.down()
     }
 

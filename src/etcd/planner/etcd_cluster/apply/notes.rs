@@ -70,6 +70,7 @@ impl Notes {
         if matches!(note, Note::Started | Note::Restored(_)) {
             noted.bootstrapped |= self.is_bootstrapped();
         }
+        let completed = noted.restored.clone().filter(|mark| mark.is_done);
         match note {
             Note::Nothing => {}
             Note::NeedsRestart => noted.started_with.clear(),
@@ -100,6 +101,12 @@ impl Notes {
                 }
             }
         }
+        let current = noted.restored.as_ref().and_then(|mark| mark.trigger.as_ref());
+        let replaced = completed.and_then(|mark| mark.trigger);
+        noted.earlier_triggers.extend(replaced.filter(|trigger| Some(trigger) != current));
+        // A new host may become the only one left, so it learns them from the others.
+        let known = self.noted.values().flat_map(|other| &other.earlier_triggers);
+        noted.earlier_triggers.extend(known.cloned());
         Manifest::new(desired, key, &noted)
     }
 

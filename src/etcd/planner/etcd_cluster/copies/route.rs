@@ -166,6 +166,20 @@ fn force_new_cluster(
     all
 }
 
+/// Extends `trigger` until it starts a restore, which a configured or used one does not.
+fn unused(state: &ClusterState<'_>, mut trigger: String) -> String {
+    let marks = state.restore_marks();
+    let is_taken = |trigger: &str| {
+        state.desired.restore_trigger() == Some(trigger)
+            || marks.iter().any(|mark| mark.is_done && mark.trigger.as_deref() == Some(trigger))
+            || state.is_earlier_trigger(trigger)
+    };
+    while is_taken(&trigger) {
+        trigger += " again";
+    }
+    trigger
+}
+
 fn restore(
     state: &ClusterState<'_>,
     copies: &Copies,
@@ -179,15 +193,12 @@ fn restore(
     let mut arguments = vec![("from", quoted(from))];
     if bucket.is_some() && installed.len() == desired.nodes.len() {
         let reached = copies.all.iter().filter_map(|copy| copy.revision.known()).max();
-        let mut trigger = format!(
+        let trigger = format!(
             "incarnation {} lost its data at revision {}",
             copies.current,
             reached.unwrap_or_default()
         );
-        if desired.restore_trigger() == Some(&trigger) {
-            trigger += " again";
-        }
-        arguments.push(("trigger", quoted(&trigger)));
+        arguments.push(("trigger", quoted(&unused(state, trigger))));
     } else {
         if !installed.is_empty() {
             all.push(Step(

@@ -5,8 +5,10 @@ use model::Diagnostics;
 use super::*;
 use crate::{
     etcd_cluster::{
-        Desired, DiskSource, Restore,
-        fixture::{desired, etcd_mut, host_mut, key, lose, observed, stop, without_quorum},
+        Desired, DiskSource, Restore, Restored,
+        fixture::{
+            desired, etcd_mut, host_mut, key, lose, lose_data, observed, stop, without_quorum,
+        },
         preflight::{View, check},
         state::lineage::recovering,
     },
@@ -177,6 +179,26 @@ fn the_highest_of_the_surviving_disks_is_restored() {
             4. Restart API servers and other clients that watch keys.
             5. Remove the block, and apply again."#]],
     );
+}
+
+#[test]
+fn the_printed_trigger_has_not_been_used() {
+    let used = "incarnation 1 lost its data at revision 0";
+    let mut facts = observed(&desired(3));
+    for node in ["1", "2", "3"] {
+        lose_data(&desired(3), &mut facts, node);
+        let mut manifest = facts.manifest(&key(node)).expect("a manifest");
+        manifest.earlier_triggers.insert(used.to_owned());
+        manifest.restored = Some(Restored {
+            trigger: Some(format!("{used} again")),
+            backup: "a.db".to_owned(),
+            revision_bump: 0,
+            is_done: true,
+        });
+        host_mut(&mut facts, node).owner.as_mut().expect("an owner").manifest = manifest.to_json();
+    }
+    let advice = advice_for(&desired(3), &facts, &[bucket(1, None)]);
+    assert!(advice.contains(&format!("\"{used} again again\"")), "{advice}");
 }
 
 #[test]

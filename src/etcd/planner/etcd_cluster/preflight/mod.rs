@@ -13,7 +13,7 @@ use model::Diagnostics;
 
 use self::{
     access::{announcement, password_only},
-    changes::{ca_rotation, client_address, migration, readdress},
+    changes::{ca_rotation, client_address, migration, readdress, used_trigger},
     hosts::{drained, older_copy, quorum_returned, superseded},
     new_cluster::{leftovers, unsupported},
 };
@@ -56,6 +56,7 @@ const CHECKS: &[Row<Find>] = &[
     row(&[Stage::PlanChange], checks::allowed_changes),
     row(&[Stage::PlanChange], checks::lost_cluster),
     row(&[Stage::PlanCreation, Stage::Creation, Stage::PlanChange], checks::backup_to_restore),
+    row(&[Stage::PlanChange], used_trigger::check),
     row(&[Stage::PlanChange], quorum_returned::check),
     row(&[Stage::PlanChange], older_copy::check_change),
     row(&[Stage::PlanCreation], older_copy::check_creation),

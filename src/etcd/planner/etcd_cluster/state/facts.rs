@@ -152,6 +152,12 @@ impl<'a> ClusterState<'a> {
         self.observed.restore_marks(self.desired)
     }
 
+    /// Whether a host knows of a restore with this trigger that a later one has followed.
+    pub(crate) fn is_earlier_trigger(&self, trigger: &str) -> bool {
+        let mut manifests = self.nodes().filter_map(|key| self.manifest(key));
+        manifests.any(|manifest| manifest.earlier_triggers.contains(trigger))
+    }
+
     pub(crate) fn unknown_members(&self) -> Vec<&MemberFact> {
         membership::unknown_members(self.desired, &self.observed)
     }

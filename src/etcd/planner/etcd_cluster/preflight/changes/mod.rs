@@ -6,3 +6,4 @@ pub(crate) mod combinations;
 pub(crate) mod membership;
 pub(crate) mod migration;
 pub(crate) mod readdress;
+pub(crate) mod used_trigger;

@@ -2,7 +2,8 @@
 //!
 //! For example, nodes 2 and 3 are declared gone and get new hosts, but their old hosts come back
 //! before the apply, while member 1 is stopped. The steps are planned from the new hosts, and see
-//! no quorum. Only the refresh has observed the old ones.
+//! no quorum. Only the refresh has observed the old ones, so a return after the plan goes
+//! unnoticed.
 
 use model::Diagnostics;
 

@@ -55,6 +55,9 @@ pub struct Manifest {
     /// The backup that the data was restored from, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restored: Option<Restored>,
+    /// The triggers of the cluster's completed restores that a later one has followed.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub earlier_triggers: BTreeSet<String>,
     /// The member that another tool runs here, until it is taken over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,
@@ -94,6 +97,8 @@ pub(crate) struct NotedFields {
     pub(crate) incarnation: Option<u32>,
     /// As [`Manifest::restored`].
     pub(crate) restored: Option<Restored>,
+    /// As [`Manifest::earlier_triggers`].
+    pub(crate) earlier_triggers: BTreeSet<String>,
     /// As [`Manifest::origin`].
     pub(crate) origin: Option<Origin>,
     /// As [`Manifest::disks`]; `None` for the configured directories.
@@ -121,6 +126,7 @@ impl Manifest {
             bootstrapped: self.bootstrapped,
             incarnation: self.incarnation,
             restored: self.restored.clone(),
+            earlier_triggers: self.earlier_triggers.clone(),
             origin: self.origin.clone(),
             disks: self.origin.is_none().then(|| self.disks.clone()),
             former_origin: self.former_origin.clone(),
@@ -153,6 +159,7 @@ impl Manifest {
                 .max(Some(desired.incarnation))
                 .filter(|number| *number > 1),
             restored: noted.restored.clone(),
+            earlier_triggers: noted.earlier_triggers.clone(),
             origin: noted.origin.clone(),
             disks: noted.disks.as_ref().unwrap_or(&desired.disks).clone(),
             former_origin: noted.former_origin.clone(),
