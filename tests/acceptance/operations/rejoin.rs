@@ -104,9 +104,9 @@ mod soak {
                 let split = site.plan()?;
                 split.expect_output("Split brain");
                 let command = |key: usize| {
-                    let stop = format!("systemctl stop etcd-demo-{key} ");
+                    let stop = format!("systemctl stop etcd-demo-{key}.service");
                     let line = split.text.lines().find(|line| line.contains(&stop));
-                    line.map(|line| line.trim_start_matches('│')).ok_or("a printed command")
+                    line.map(|line| line.trim_start_matches('│')).ok_or_else(|| format!("{split}"))
                 };
                 other_side = command(1)?.to_owned();
                 site.hosts()[1].root_text(&["sh", "-c", command(2)?])?;
