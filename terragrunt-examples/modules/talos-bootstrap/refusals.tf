@@ -20,9 +20,21 @@ locals {
     Talos = join(" ", [
       "Do not roll back to another minor version, whose etcd may not start. Set talos_version = \"%s\", or pin its installer in",
       "artifact_overrides, and apply to finish the upgrade. If a drain failed, raise drain_timeout, or drain that node first.",
-      "To undo a finished upgrade of a patch version, first run `talosctl rollback` on each node.",
     ])
   }
+
+  # talosctl rollback reboots a node without checking the quorum. Each plan therefore names one node, and only if all are healthy.
+  # It boots the node's previous image, whose version cannot be observed.
+  rollbacks       = [for move in local.refused_downgrades : move if move.part == "Talos" && move.minors == 0]
+  are_all_healthy = alltrue([for name in keys(var.nodes) : try(local.observed[name].problem == "", false)])
+  rollback_advice = [
+    for move in slice(local.rollbacks, 0, min(1, length(local.rollbacks))) : (
+      local.are_all_healthy
+      ? "If the last upgrade of ${move.name} was from ${move.desired}, you can roll it back: run `talosctl rollback --nodes ${var.nodes[move.name].address}`, and plan again for the next node."
+      : "To roll back the upgrade of a patch version instead, plan again when all nodes are healthy."
+    )
+  ]
+
   version_refusals = concat(
     [
       for move in local.guarded_moves :
@@ -31,6 +43,7 @@ locals {
     ],
     [for move in local.refused_downgrades : "${move.name} runs ${move.product} ${move.running}, and ${move.desired} is a downgrade."],
     [for move in local.refused_downgrades : format(local.ways_forward[move.product], move.running)],
+    local.rollback_advice,
     [for move in local.refused_downgrades : "To configure only the new VMs, apply with -target=talos_machine_configuration_apply.node." if local.is_replacing],
   )
 

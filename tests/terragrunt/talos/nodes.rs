@@ -1,6 +1,6 @@
 //! Control planes and a worker of real Talos, from their first configuration to an upgrade.
 
-use tests::{Outcome, cluster::until};
+use tests::{Outcome, Run, cluster::until};
 
 use super::{
     BOOTSTRAP, FILE, add,
@@ -37,6 +37,16 @@ fn a_new_version_is_reported_and_an_unsafe_one_is_refused() -> Outcome {
         tree.pretend_versions(talos, kubernetes)?;
         expect_refusal(&cluster.plan()?, refusal);
     }
+
+    // Without --nodes, talosctl would reboot all nodes at once.
+    tree.pretend_versions("v1.11.4", "1.31.4")?;
+    let mut rollbacks = 0;
+    until("the plan advises a rollback", || {
+        let advice = |plan: Run| plan.text.matches("--nodes").count();
+        rollbacks = cluster.plan().map_or(0, advice);
+        rollbacks > 0
+    })?;
+    assert_eq!(rollbacks, 1);
     Ok(())
 }
 

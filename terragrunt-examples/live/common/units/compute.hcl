@@ -8,6 +8,10 @@ locals {
   cluster = merge(local.index.defaults, local.own)
 
   health_checks = try(coalesce(tobool(local.cluster.health_checks)), true)
+  config_unit   = local.health_checks ? "${get_terragrunt_dir()}/../config" : ""
+
+  arguments      = join(" ", get_terraform_cli_args(), [get_env("TF_CLI_ARGS_plan", ""), get_env("TF_CLI_ARGS_apply", "")])
+  replaced_nodes = flatten(regexall("-replace[= ]'?proxmox_virtual_environment_vm\\.node\\[\"([^\"]+)\"\\]", local.arguments))
 }
 
 terraform {
@@ -21,9 +25,14 @@ terraform {
   before_hook "controlplanes" {
     commands = ["plan", "apply"]
     execute = concat(
-      ["sh", "scripts/keep-controlplanes.sh", tostring(local.cluster.cluster_id), local.health_checks ? "${get_terragrunt_dir()}/../config" : ""],
+      ["sh", "scripts/keep-controlplanes.sh", tostring(local.cluster.cluster_id), local.config_unit],
       [for i in range(local.cluster.controlplanes) : format("%scp%02d", local.cluster.cluster_name, i + 1)],
     )
+  }
+
+  before_hook "quorum" {
+    commands = ["plan", "apply"]
+    execute  = concat(["sh", "scripts/keep-quorum.sh", local.config_unit], local.replaced_nodes)
   }
 }
 

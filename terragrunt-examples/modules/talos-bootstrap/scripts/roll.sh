@@ -18,7 +18,6 @@ way_out() {
 }
 without_rollout="To change another node without a reboot meanwhile, apply with -var rolling_upgrades=false -target='talos_machine_configuration_apply.update[\"NAME\"]'"
 stop() { fail "Stopped at $name: $1. Later nodes were not changed. $(way_out)${2:+ $2}"; }
-boot_id() { talos "$1" read /proc/sys/kernel/random/boot_id 2>/dev/null; }
 unreachable() { [ -n "$(boot_id "$1")" ] || echo "$1 is unreachable"; }
 same_boot() { case $(boot_id "$1") in '' | "$2") echo "$1 has not come back from its reboot" ;; esac }
 

@@ -18,6 +18,18 @@ load() {
   jq -r '.nodes | to_entries[] | "\(.key) \(.value.role) \(.value.address)"' "$VARIABLES_FILE" >"$work/nodes"
 }
 
+# For a unit without a variables_file: reads the outputs of the unit config, whose directory is the argument.
+read_outputs() { (cd "$1" && terragrunt output -json) >"$work/outputs"; }
+
+# Without secrets, no node has been configured.
+has_secrets() { grep -q client_configuration "$work/outputs"; }
+
+load_outputs() {
+  VARIABLES_FILE=$work/variables
+  jq 'map_values(.value)' "$work/outputs" >"$VARIABLES_FILE"
+  load
+}
+
 nodes() { awk '{print $1}' "$work/nodes"; }
 controlplanes() { awk '$2 == "controlplane" {print $1}' "$work/nodes"; }
 address() { awk -v name="$1" '$1 == name {print $3}' "$work/nodes"; }
@@ -59,6 +71,7 @@ change() {
   esac
 }
 
+boot_id() { talos "$1" read /proc/sys/kernel/random/boot_id 2>/dev/null; }
 version() { talos "$1" version 2>/dev/null | awk '/^Server:/ {server = 1} server && $1 == "Tag:" {print $2}'; }
 
 # Prints configured if the node accepts the cluster's credentials. Otherwise maintenance, foreign or unreachable.

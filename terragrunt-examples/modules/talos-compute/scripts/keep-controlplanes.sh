@@ -31,12 +31,9 @@ done
 [ -z "$unconfirmed" ] || fail "This would destroy control plane nodes without removing their etcd members: $unconfirmed. Restore the previous cluster_name and controlplanes in cluster.hcl. To scale down, follow 'Fewer control planes' in the provider's docs/guides/talos-clusters.md, and name the nodes that have left in REMOVED_NODES."
 [ -n "$config" ] || exit 0
 
-VARIABLES_FILE=$work/variables
-(cd "$config" && terragrunt output -json) >"$work/outputs" || fail "The state of config cannot be read, so etcd's members are unknown. Nothing was changed."
-# Without secrets, no node has been configured.
-grep -q client_configuration "$work/outputs" || exit 0
-jq 'map_values(.value)' "$work/outputs" >"$VARIABLES_FILE"
-load
+read_outputs "$config" || fail "The state of config cannot be read, so etcd's members are unknown. Nothing was changed."
+has_secrets || exit 0
+load_outputs
 listed=$(for name; do is_voter "$name" && members "$name"; done)
 [ -n "$listed" ] || fail "No remaining control plane lists the members of etcd. Nothing was changed. Repair them, and apply again."
 remaining=$(for name in $leaving; do

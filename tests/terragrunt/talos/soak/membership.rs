@@ -70,6 +70,36 @@ fn control_planes_leave_etcd_before_their_vms_are_deleted() -> Outcome {
 }
 
 #[test]
+fn no_replacement_costs_a_working_etcd_its_quorum() -> Outcome {
+    let mut cluster = Cluster::boot(Tree::new()?, 3)?;
+    cluster.apply()?.expect_ok();
+    let names = ["lunacp01", "lunacp02", "lunacp03"];
+    protection::pretend(&cluster.tree, COMPUTE, "proxmox_virtual_environment_vm", "node", &names)?;
+    let plan = |tree: &Tree, replaced: &[&str]| {
+        let flag = |name| format!("-replace=proxmox_virtual_environment_vm.node[\"{name}\"]");
+        let flags: Vec<String> = replaced.iter().map(flag).collect();
+        let mut arguments = vec!["plan", "-refresh=false", "-no-color"];
+        arguments.extend(flags.iter().map(String::as_str));
+        tree.terragrunt(COMPUTE, &arguments)
+    };
+    plan(&cluster.tree, &["lunacp03"])?.expect_ok();
+    let refusal = plan(&cluster.tree, &names)?;
+    expect_refusal(&refusal, "would lose it without lunacp01, lunacp02, lunacp03.");
+    let (_, rest) = refusal.text.split_once("DISCARD_ETCD=").ok_or("a confirmation")?;
+    cluster.tree.set("DISCARD_ETCD", rest.split('.').next().unwrap_or_default());
+    plan(&cluster.tree, &names)?.expect_ok();
+
+    cluster.tree.set("DISCARD_ETCD", "lunacp01-outdated");
+    cluster.site().stop(12)?;
+    until("the others have a quorum", || cluster.site().etcd_shell(11, "etcdctl put a b").is_ok())?;
+    expect_refusal(&plan(&cluster.tree, &["lunacp03"])?, "would lose it without lunacp03.");
+    plan(&cluster.tree, &["lunacp02"])?.expect_ok();
+    cluster.site().stop(13)?;
+    plan(&cluster.tree, &names)?.expect_ok();
+    Ok(())
+}
+
+#[test]
 fn a_running_cluster_is_adopted_one_node_at_a_time() -> Outcome {
     let mut cluster = Cluster::boot(Tree::new()?, 1)?;
     cluster.apply()?.expect_ok();
