@@ -190,5 +190,14 @@ fn every_action_has_its_effect_and_no_other() -> Outcome {
     refused.expect_output("needs an apply first: /etc/etcd/etcd-demo-2-conf.yaml was edited");
     invoke(&site, "etcd_restart.mistaken")?.expect_output("Error: Invalid cluster reference");
     assert_eq!(starts(&site)?, started);
+
+    // An old copy of the state may lack names that the certificates have by now.
+    let old_state = fs::read_to_string(site.directory().join("terraform.tfstate"))?;
+    site.apply()?.expect_ok();
+    site.write("terraform.tfstate", &old_state)?;
+    let issued = certificates(&site)?;
+    let refused = invoke(&site, "etcd_reissue_certificates.demo")?;
+    refused.expect_output("the state is behind the hosts");
+    assert_eq!(certificates(&site)?, issued);
     site.down()
 }

@@ -29,7 +29,7 @@ pub(crate) fn own(state: &Common) -> Option<u32> {
     state.generation.cloned()?.try_into().ok()
 }
 
-pub(super) fn age(state: &Common, observed: &Observed) -> StateAge {
+pub(crate) fn age(state: &Common, observed: &Observed) -> StateAge {
     StateAge::of(state.id.as_deref().unwrap_or_default(), own(state), observed)
 }
 
@@ -67,7 +67,7 @@ fn drop_unset(value: &mut Json) {
 }
 
 /// Refuses a state that is behind, unless its configuration lets it catch up. A destroy has none.
-pub(super) fn check<K: ResourceType>(
+pub(crate) fn check<K: ResourceType>(
     state: &K::Config,
     digests: Option<&Digests>,
     age: &StateAge,

@@ -19,8 +19,9 @@ pub(super) const NAME: AttributeName = AttributeName::new("cluster");
 
 /// Computed attributes that an operation needs. `status` is unknown whenever the same run changes
 /// the cluster.
-const COMPUTED: [AttributeName; 5] = [
+const COMPUTED: [AttributeName; 6] = [
     Config::CERTIFICATE_SCOPE,
+    Common::GENERATION,
     Common::HOST_KEYS,
     Common::ID,
     Config::RESTORED_FROM,

@@ -23,7 +23,7 @@ use crate::{
     config::ssh,
     context::{Context, Shared},
     etcd_cluster::{EtcdCluster, certify, config, work},
-    on_hosts::{Job, ResourceType as _, Target, observe::unobserved},
+    on_hosts::{Job, ResourceType as _, Target, generation, observe::unobserved},
     remote::{hosts::Hosts, session},
 };
 
@@ -142,6 +142,14 @@ impl OperationAction {
         }
         let view =
             View { before: Some(before), ..View::of(target.desired.clone(), Observed::of(facts)) };
+        // An argument that is written out may have no generation.
+        if generation::own(&cluster.common).is_some() {
+            let age = generation::age(&cluster.common, &view.observed);
+            let refusal = generation::check::<EtcdCluster>(cluster, None, &age);
+            if refusal.has_errors() {
+                return Err(refusal);
+            }
+        }
         let diagnostics = Desired::check(Stage::Change, &view);
         if diagnostics.has_errors() {
             return Err(diagnostics);
