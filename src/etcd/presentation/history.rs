@@ -49,8 +49,8 @@ fn advice(changes: &[SavedChange]) -> String {
             count(keys, "key"),
             revision - 1
         ),
-        None => "To revert a put, run undo with --overwrite, and with --to-revision one below its \
-                 revision.\n"
+        None => "To revert a put, run undo with its key as the prefix, --overwrite, and \
+                 --to-revision one below its revision.\n"
             .to_owned(),
     }
 }
