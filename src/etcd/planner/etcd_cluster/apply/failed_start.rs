@@ -15,7 +15,7 @@ pub fn discard_data(state: &ClusterState<'_>, key: &NodeKey) -> String {
 }
 
 /// One hint for each likely cause.
-pub fn start_hints(state: &ClusterState<'_>, key: &NodeKey, is_bootstrapped: bool) -> Vec<String> {
+pub fn start_hints(state: &ClusterState<'_>, is_bootstrapped: bool) -> Vec<String> {
     let desired = state.desired;
     let mut hints = Vec::new();
     if !desired.change.former.is_empty() && state.members().is_none() {
@@ -35,10 +35,11 @@ pub fn start_hints(state: &ClusterState<'_>, key: &NodeKey, is_bootstrapped: boo
     }
     if !is_bootstrapped {
         // etcd creates its WAL before it has parsed all options, and writes the member list later.
+        let command = |key| format!("\n  {}:\n  {}", desired.label(key), discard_data(state, key));
+        let commands: String = state.observed_nodes().map(command).collect();
         hints.push(format!(
             "If an earlier start of this new cluster failed, its data has no member list. On each \
-             host, stop the unit and move the data aside (on this host: `{}`), then apply again.",
-            discard_data(state, key)
+             host, stop the unit and move the data aside as root, then apply again:{commands}"
         ));
     }
     hints

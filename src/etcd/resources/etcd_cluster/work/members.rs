@@ -228,7 +228,6 @@ impl ClusterWork<'_> {
         let mut hints = vec![requests::journal(&unit, &self.hosts.target(key).host)];
         hints.extend(cluster::start_hints(
             &self.state(),
-            key,
             lock_ignoring_poison(&self.notes).is_bootstrapped(),
         ));
         HostError::refused(
