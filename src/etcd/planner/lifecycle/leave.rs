@@ -35,8 +35,18 @@ pub fn forgotten_command<'a>(
 
 /// Makes a shell command for a host without a ledger entry fail once the resource is back there.
 pub(crate) fn unless_managed(owner: &str, command: &str) -> String {
-    format!(
-        "if grep -qsF '\"{owner}\"' /var/lib/etcd-node/ledger.json /etc/etcd-node/ledger.json; \
-         then echo 'outdated: this host has {owner} again' >&2; false; else {command}; fi"
-    )
+    let ledgers = "/var/lib/etcd-node/ledger.json /etc/etcd-node/ledger.json";
+    let is_managed = format!("grep -qsF '\"{owner}\"' {ledgers}");
+    unless_outdated(&is_managed, &format!("this host has {owner} again"), command)
+}
+
+/// Makes a shell command fail with `reason` if the shell command `is_outdated` succeeds.
+pub(crate) fn unless_outdated(is_outdated: &str, reason: &str, command: &str) -> String {
+    format!("if {is_outdated}; then echo 'outdated: {reason}' >&2; false; else {command}; fi")
+}
+
+/// A shell test of whether a time of `path` is after `host` was observed. `time` is a format of
+/// `stat`.
+pub(crate) fn is_newer(time: &str, path: &str, host: &HostFacts) -> String {
+    format!("[ \"0$(stat -c {time} {path} 2>/dev/null)\" -gt {} ]", host.now_ms / 1000)
 }

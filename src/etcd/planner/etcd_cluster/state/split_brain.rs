@@ -14,6 +14,7 @@ use crate::{
             },
         },
     },
+    lifecycle::leave,
     name::NodeKey,
     observation::facts::{EtcdFact, FileFact},
 };
@@ -149,12 +150,8 @@ fn discard(state: &ClusterState<'_>, key: &NodeKey) -> Discard {
     let host = state.host(key);
     let mut command = discard_command(name, key, &state.located(key).disks, host);
     if let Some(host) = host {
-        command = format!(
-            "if [ \"0$(stat -c %Y {} 2>/dev/null)\" -gt {} ]; then echo 'outdated: an apply has \
-             completed since' >&2; false; else {command}; fi",
-            Generation::path(&names::owner(name)),
-            host.now_ms / 1000
-        );
+        let is_applied = leave::is_newer("%Y", &Generation::path(&names::owner(name)), host);
+        command = leave::unless_outdated(&is_applied, "an apply has completed since", &command);
     }
     Discard { node: Location::of(state.desired, key), command }
 }

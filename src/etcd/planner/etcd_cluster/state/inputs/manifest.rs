@@ -12,6 +12,7 @@ use crate::{
         spec::{disks::Disks, restore::Restored},
         state::inputs::origin::Origin,
     },
+    lifecycle::leave,
     name::{Name, NodeKey},
     observation::facts::HostFacts,
 };
@@ -215,10 +216,6 @@ pub(crate) fn discard_command(
         format!("systemctl stop {} && {}", names::unit(cluster, key), paths.move_aside_command());
     let Some(host) = host else { return command };
     // The birth time is 0 where the file system has none.
-    format!(
-        "if [ \"0$(stat -c %W {}/member 2>/dev/null)\" -gt {} ]; then echo 'outdated: the \
-         member has rejoined' >&2; false; else {command}; fi",
-        paths.data,
-        host.now_ms / 1000
-    )
+    let has_rejoined = leave::is_newer("%W", &format!("{}/member", paths.data), host);
+    leave::unless_outdated(&has_rejoined, "the member has rejoined", &command)
 }
