@@ -149,7 +149,8 @@ fn check_standbys(view: &View<Desired>, root: &str, diagnostics: &mut Diagnostic
     }
 }
 
-/// Refuses a takeover by an existing CA, and warns when the previous provisioners are removed.
+/// Refuses a takeover by an existing CA, and warns when the previous provisioners are removed or
+/// restored.
 pub(super) fn check_change(view: &View<Desired>, diagnostics: &mut Diagnostics) {
     let Some(before) = &view.before else {
         return;
@@ -165,6 +166,16 @@ pub(super) fn check_change(view: &View<Desired>, diagnostics: &mut Diagnostics) 
                 "It would replace the root that the members trust. Nothing was changed.",
             )
             .hint("Create a second CA with this attribute, and rotate the clusters to it."),
+        (None, Some(unit)) => diagnostics
+            .warning(
+                Config::TAKE_OVER_UNIT,
+                format!("CA {} will accept the passwords of the previous tool again", before.name),
+                format!(
+                    "The provisioners of {unit} are restored. Anyone with one of their passwords \
+                     can issue certificates, and their certificates can be renewed."
+                ),
+            )
+            .hint("If this configuration is outdated, update it, or remove take_over_unit."),
         (Some(unit), None) => diagnostics
             .warning(
                 Config::TAKE_OVER_UNIT,

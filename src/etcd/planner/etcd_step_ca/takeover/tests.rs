@@ -132,5 +132,5 @@ fn only_an_adopted_ca_can_get_the_attribute_later() {
     assert_eq!(change(&with, &without, &host), [false]);
     let parts = &mut host.ca.as_mut().expect("a CA").parts;
     parts.insert(Part::Previous.key().to_owned(), "1".to_owned());
-    assert!(change(&without, &with, &host).is_empty());
+    assert_eq!(change(&without, &with, &host), [false]);
 }
