@@ -156,12 +156,14 @@ mod soak {
             let adopted = Adopted::new(cluster, &["by the Debian package"])?;
             let cluster = &adopted.cluster;
             assert_eq!(adopted.configuration.contains("/var/lib/etcd-members"), !is_mount);
+            let guide = "docs/guides/take-over-an-existing-cluster.md";
+            let removal = code(guide, "### Remove Debian's package", "shell")?.concat();
+            assert!(cluster.run(1, &removal).is_err(), "the package still runs the member");
             adopted.add(CONVERGE)?;
             apply(cluster)?;
             assert_eq!(cluster.site.plan()?.text.contains(WARNING), is_mount);
             if is_mount {
-                let guide = "docs/guides/take-over-an-existing-cluster.md";
-                cluster.run(1, &code(guide, "### Remove Debian's package", "shell")?.concat())?;
+                cluster.run(1, &removal)?;
                 assert!(!cluster.site.plan()?.text.contains(WARNING));
             }
             cluster.run(1, "apt-get purge --yes etcd-server; systemctl restart etcd-etcd-1")?;

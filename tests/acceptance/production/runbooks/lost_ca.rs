@@ -35,7 +35,10 @@ mod soak {
 
         operator.on(1, &operator.blocks((RECOVERY, "## Back up the CA"), "shell")?[0])?;
         lose_keys(&operator)?;
-        operator.on(1, &operator.inline(section, "sudo tar -C /etc --no-same-owner")?)?;
+        operator.on(
+            1,
+            &operator.inline(section, "sudo mkdir /etc/step-ca && sudo tar -C /etc --no-")?,
+        )?;
         expect_reissue(&operator, "archive")?;
 
         lose_keys(&operator)?;

@@ -234,7 +234,8 @@ mod soak {
         let archive = operator.on(1, &format!("{archive}\nbase64 -w0 ca.tar.gz"))?;
         lose_hosts(&operator)?;
         let manual = (RECOVERY, "### Restore the CA from a backup");
-        let unpack = operator.inline(manual, "sudo tar -C /etc --no-same-owner")?;
+        let unpack =
+            operator.inline(manual, "sudo mkdir /etc/step-ca && sudo tar -C /etc --no-")?;
         operator.on(4, &format!("echo {archive} | base64 -d > ca.tar.gz; {unpack}"))?;
         operator.edit(
             "var.hosts[key]",
