@@ -1,6 +1,6 @@
 //! Non-renewable client certificates (ADR 18).
 //!
-//! step-ca renews any certificate of its provisioners for whoever holds the key. The helper
+//! step-ca renews any certificate of its provisioners for anyone with the key. The helper
 //! therefore signs these certificates itself, naming a provisioner that step-ca does not have.
 //!
 //! Certificates without a common name are signed here too, because step-ca cannot issue them.

@@ -18,8 +18,8 @@ use crate::{
 pub(crate) const GRANT_CAVEAT: &str = "The grant makes every client whose certificate has that \
                                        common name an etcd root user, which can read and write all \
                                        keys and run `auth disable`. To avoid this, set admin_user \
-                                       = \"root\" instead, which takes effect unless take_over is \
-                                       set.";
+                                       = \"root\" instead. During a takeover, that takes effect \
+                                       only once take_over is removed.";
 
 /// Why the provider cannot change members, and the commands that grant access. `None` if it has
 /// access, or gets it with the certificates that an apply issues first.
@@ -136,11 +136,11 @@ mod tests {
         expect![[r#"
             Cluster k8s: the provider lacks permission to change members
             Authentication is enabled, and etcd has no user k8s.client.etcd.internal, which the provider authenticates as. Until this is fixed, members cannot be added, removed or replaced, and no pre-upgrade snapshot can be taken.
-            Hint: As an etcd user with the root role, run `etcdctl user add k8s.client.etcd.internal --no-password`, then `etcdctl user grant-role k8s.client.etcd.internal root`. The grant makes every client whose certificate has that common name an etcd root user, which can read and write all keys and run `auth disable`. To avoid this, set admin_user = "root" instead, which takes effect unless take_over is set."#]].assert_eq(&reported("etcdserver: user name not found"));
+            Hint: As an etcd user with the root role, run `etcdctl user add k8s.client.etcd.internal --no-password`, then `etcdctl user grant-role k8s.client.etcd.internal root`. The grant makes every client whose certificate has that common name an etcd root user, which can read and write all keys and run `auth disable`. To avoid this, set admin_user = "root" instead. During a takeover, that takes effect only once take_over is removed."#]].assert_eq(&reported("etcdserver: user name not found"));
         expect![[r#"
             Cluster k8s: the provider lacks permission to change members
             Authentication is enabled, and the etcd user k8s.client.etcd.internal, which the provider authenticates as, lacks the root role (etcdserver: permission denied). Until this is fixed, members cannot be added, removed or replaced, and no pre-upgrade snapshot can be taken.
-            Hint: As an etcd user with the root role, run `etcdctl user grant-role k8s.client.etcd.internal root`. The grant makes every client whose certificate has that common name an etcd root user, which can read and write all keys and run `auth disable`. To avoid this, set admin_user = "root" instead, which takes effect unless take_over is set."#]].assert_eq(&reported("etcdserver: permission denied"));
+            Hint: As an etcd user with the root role, run `etcdctl user grant-role k8s.client.etcd.internal root`. The grant makes every client whose certificate has that common name an etcd root user, which can read and write all keys and run `auth disable`. To avoid this, set admin_user = "root" instead. During a takeover, that takes effect only once take_over is removed."#]].assert_eq(&reported("etcdserver: permission denied"));
     }
 
     #[test]
