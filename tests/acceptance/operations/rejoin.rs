@@ -147,6 +147,63 @@ mod soak {
     }
 
     #[test]
+    fn a_majority_without_ledgers_is_restored_from_a_snapshot() -> Outcome {
+        let site = Site::running("ledgers")?;
+        let member = site.member(1);
+        member.etcdctl(&["put", "key", "value"])?;
+        for host in &site.hosts()[1..] {
+            host.root_text(&[
+                "rm",
+                "/var/lib/etcd-node/ledger.json",
+                "/etc/etcd-node/ledger.json",
+            ])?;
+        }
+        let refusal = site.plan()?;
+        refusal.expect_output("The last resort is an outage");
+        member.etcdctl(&["snapshot", "save", "/root/snapshot.db"])?;
+        let saved = member.host.root_directory().join("root/snapshot.db");
+        fs::copy(saved, site.directory().join("snapshot.db"))?;
+        for (host, key) in site.hosts()[1..].iter().zip([2, 3]) {
+            let stop = format!("systemctl disable --now etcd-demo-{key}");
+            let line = refusal.text.lines().find(|line| line.contains(&stop));
+            let command = line.ok_or("a printed command")?.trim_start_matches('│');
+            host.root_text(&["sh", "-c", command])?;
+        }
+        let block = "restore {\n from = \"./snapshot.db\"\n trigger = \"ledgers\"\n}";
+        site.write("main.tf", &site.with(block)?)?;
+        site.apply()?.expect_ok();
+        assert!(site.member(3).etcdctl(&["get", "key"])?.ends_with("value"));
+        site.expect_no_change()?;
+        site.down()
+    }
+
+    #[test]
+    fn members_that_return_after_the_plan_stop_a_forced_cluster() -> Outcome {
+        let site = Site::running("returned")?;
+        let lost = [(&site.hosts()[1], "etcd-demo-2"), (&site.hosts()[2], "etcd-demo-3")];
+        site.hosts()[0].root_text(&["systemctl", "stop", "etcd-demo-1"])?;
+        for (host, unit) in lost {
+            host.root_text(&["systemctl", "stop", "ssh", unit])?;
+        }
+        let block = "restore {\n from = \"member:1\"\n trigger = \"fire\"\n gone_nodes = [2, 3]\n}";
+        let alone = "= { 1 = local.nodes[1] }\n";
+        site.write("main.tf", &site.with(block)?.replace("= local.nodes\n", alone))?;
+        let plan = site.run(&["plan", "-no-color", "-out=saved"])?;
+        plan.expect_output("force a new cluster from the data of node 1");
+
+        for (host, unit) in lost {
+            host.root_text(&["systemctl", "start", "--no-block", "ssh", unit])?;
+        }
+        let member = site.member(2);
+        until("the old members accept writes", || member.etcdctl(&["put", "key", "new"]).is_ok())?;
+        let apply = site.run(&["apply", "-no-color", "saved"])?;
+        assert_eq!(apply.code, 1, "{apply}");
+        apply.expect_output("has quorum again");
+        assert!(member.etcdctl(&["get", "key"])?.ends_with("new"));
+        site.down()
+    }
+
+    #[test]
     fn the_restore_block_of_an_old_checkout_is_refused() -> Outcome {
         let site = Site::running("checkout")?;
         let member = site.member(1);

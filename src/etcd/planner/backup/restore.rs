@@ -42,8 +42,8 @@ pub struct RestoreConfig {
     pub from: Attr<String>,
     /// Arbitrary string. Changing it triggers a restore, which stops all members and replaces the
     /// cluster's data. All writes since the backup are lost. If it is unset, the backup is restored
-    /// only when the cluster is created, or has lost all hosts. The hosts remember the values
-    /// that have been used, and restore each only once.
+    /// only when the cluster is created, or has lost all hosts. A value that has been used does
+    /// not restore a running cluster again.
     #[tf(optional)]
     pub trigger: Attr<String>,
     /// Keys of nodes whose hosts are permanently lost. The restore skips these nodes and requires

@@ -15,7 +15,7 @@ use crate::{
         phases::{members::bootstrap::announce_creation, transitions::move_nodes},
         preflight::{
             View, check,
-            hosts::{machine_loss, total_loss, unapplied::not_applied},
+            hosts::{machine_loss, quorum_returned, total_loss, unapplied::not_applied},
             new_cluster::unfinished_create::identified,
         },
         questions::Answers,
@@ -75,13 +75,25 @@ impl OnHosts for Desired {
         self.with_lineage_of(before)
     }
 
+    fn check_returned(&self, before: &Self, known: &Observed) -> Diagnostics {
+        let mut diagnostics = Diagnostics::default();
+        quorum_returned::refuse(before, self, known, &mut diagnostics);
+        diagnostics
+    }
+
+    fn check_destroy(&self, known: &Observed) -> Diagnostics {
+        let mut diagnostics = Diagnostics::default();
+        takeover::check_destroy(&ClusterState::new(self, known), &mut diagnostics);
+        diagnostics
+    }
+
     fn check_machine_loss(&self, nodes: &[String], known: &Observed) -> Diagnostics {
         machine_loss::check(&ClusterState::new(self, known), nodes)
     }
 
     fn recreated(&self, desired: &Self, known: &Observed, stage: Stage) -> Option<Self> {
         let is_accepted = total_loss::is_accepted(self, desired, known);
-        let mut recovery = is_accepted.then(|| recovering(desired, self))?;
+        let mut recovery = is_accepted.then(|| recovering(desired, self, known))?;
         // The state pins the backup of the last restore. A plan selects one again.
         if stage == Stage::PlanChange
             && let Some(restore) = &mut recovery.restore

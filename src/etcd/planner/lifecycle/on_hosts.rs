@@ -78,6 +78,17 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         self.nodes().keys().filter(|key| observed.host(key).is_none()).cloned().collect()
     }
 
+    /// Refuses this change because hosts that it has declared lost have returned. `known` has the
+    /// facts of the hosts of `before`.
+    fn check_returned(&self, _before: &Self, _known: &Observed) -> Diagnostics {
+        Diagnostics::default()
+    }
+
+    /// Checks a planned destroy against the facts of the last refresh.
+    fn check_destroy(&self, _known: &Observed) -> Diagnostics {
+        Diagnostics::default()
+    }
+
     /// Refuses a run that may destroy the machines of these nodes, if the resource would not
     /// survive that. Core replaces machines before it calls the resources on them, so the plan is
     /// the last chance.

@@ -33,6 +33,10 @@ pub struct Observed {
     /// survive when every host is replaced.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     revoked: BTreeSet<u64>,
+    /// The triggers of completed restores that the observed hosts no longer record, for example
+    /// because they were reinstalled.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    used_triggers: BTreeSet<String>,
     /// The controller's time from before to after the observation, if it was noted.
     #[serde(skip)]
     pub period_ms: Option<RangeInclusive<i64>>,
@@ -71,7 +75,7 @@ impl Observed {
 
     /// Adds the last known machine IDs of the nodes that were not found, so that a refresh during
     /// an outage or a change of addresses does not forget which machine a member is on. Revocations
-    /// are kept as well.
+    /// and used restore triggers are kept as well.
     #[must_use]
     pub fn with_last_known_machines(mut self, before: &Self) -> Self {
         let missing = self.hosts.keys().filter(|key| {
@@ -84,6 +88,7 @@ impl Observed {
         let known: Vec<_> = known.collect();
         self.machines.extend(known);
         self.revoked.extend(before.revoked());
+        self.used_triggers = &before.used_triggers() - &self.triggers_on_hosts();
         self
     }
 
@@ -92,9 +97,11 @@ impl Observed {
         self.machines.get(key).map(String::as_str).or_else(|| self.machine(key))
     }
 
-    /// Replaces all that is known about the machine of a node, except for its revocations.
+    /// Replaces all that is known about the machine of a node, except for its revocations and its
+    /// used restore triggers.
     pub fn replace_machine(&mut self, key: &NodeKey, host: Fact<HostFacts>) {
         self.revoked = self.revoked();
+        self.used_triggers = self.used_triggers();
         self.machines.remove(key);
         self.hosts.insert(key.clone(), host);
     }
@@ -118,6 +125,11 @@ impl Observed {
     /// Every serial number that is known to be revoked.
     pub fn revoked(&self) -> BTreeSet<u64> {
         &self.revoked | &self.revoked_on_hosts()
+    }
+
+    /// The trigger of every restore that is known to have completed.
+    pub(crate) fn used_triggers(&self) -> BTreeSet<String> {
+        &self.used_triggers | &self.triggers_on_hosts()
     }
 
     /// The current or last known machine ID of a node's host.

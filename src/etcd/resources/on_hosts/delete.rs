@@ -39,6 +39,7 @@ pub(super) async fn plan<K: ResourceType>(
     }
     // The removal itself reports errors about the hosts.
     if let Ok(target) = Target::read::<K>(&context, state) {
+        diagnostics.extend(target.desired.check_destroy(&known));
         diagnostics.extend(K::plan_removal(&context, &target, state).await);
         if !known.hosts.is_empty() && known.is_gone() {
             let (answers, _) = K::query_early(&target, Stage::Removal).await;

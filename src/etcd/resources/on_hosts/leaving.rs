@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use host::Patience;
 use model::Diagnostics;
 use planner::{
@@ -12,7 +12,11 @@ use planner::{
         leave::AsOf,
         on_hosts::{OnHosts, OnHostsExt as _, View},
     },
-    observation::{facts::Fact, observed::Observed},
+    name::NodeKey,
+    observation::{
+        facts::Fact,
+        observed::{Facts, Observed},
+    },
 };
 use tf_plugin::provider::Change;
 
@@ -30,17 +34,41 @@ pub(super) async fn check_leaving<K: ResourceType>(
     desired: &K::Desired,
     known: &Observed,
 ) -> Diagnostics {
-    let Ok(Some(Target { hosts, desired, .. })) = &leaving::<K>(context, change, desired) else {
+    let Ok(Some(previous)) = &leaving::<K>(context, change, desired) else {
         return Diagnostics::new();
     };
-    let keys = hosts.keys().filter(|key| K::Desired::LEAVES_LAST && known.host(key).is_some());
-    let observations = keys.map(|key| async move {
-        let observation = hosts.observe(key, K::request(desired, key, Stage::Departure));
+    let before = &previous.desired;
+    let is_reachable = |key: &NodeKey| K::Desired::LEAVES_LAST && known.host(key).is_some();
+    let declared_lost = desired.lost(before, &Observed::default());
+    let (departing, returned) = join(
+        probe::<K>(previous, Stage::Departure, is_reachable),
+        probe::<K>(previous, Stage::Read, |key| declared_lost.contains(key)),
+    )
+    .await;
+    let mut diagnostics =
+        K::Desired::check(Stage::Departure, &View::of(before.clone(), Observed::of(departing)));
+    if !returned.is_empty() {
+        let mut now = known.clone();
+        now.hosts.extend(returned);
+        diagnostics.extend(desired.check_returned(before, &now));
+    }
+    diagnostics
+}
+
+/// The facts of those selected hosts that respond in time.
+async fn probe<K: ResourceType>(
+    target: &Target<K::Desired>,
+    stage: Stage,
+    is_selected: impl Fn(&NodeKey) -> bool,
+) -> Facts {
+    let Target { hosts, desired, .. } = target;
+    let keys: Vec<&NodeKey> = hosts.keys().filter(|key| is_selected(key)).collect();
+    let observations = keys.into_iter().map(|key| async move {
+        let observation = hosts.observe(key, K::request(desired, key, stage));
         let response = tokio::time::timeout(PROBE_TIMEOUT, observation).await.ok()?.ok()?;
         Some((key.clone(), Fact::Known(from_response(response, &desired.owner()))))
     });
-    let facts = join_all(observations).await.into_iter().flatten().collect();
-    K::Desired::check(Stage::Departure, &View::of(desired.clone(), Observed::of(facts)))
+    join_all(observations).await.into_iter().flatten().collect()
 }
 
 /// Removes the resource from hosts that are no longer among its nodes. A failure is only a warning

@@ -103,7 +103,9 @@ impl Notes {
         }
         let current = noted.restored.as_ref().and_then(|mark| mark.trigger.as_ref());
         let replaced = completed.and_then(|mark| mark.trigger);
-        noted.earlier_triggers.extend(replaced.filter(|trigger| Some(trigger) != current));
+        let inherited = desired.change.predecessor.iter().flat_map(|lost| &lost.used_triggers);
+        let earlier = replaced.into_iter().chain(inherited.cloned());
+        noted.earlier_triggers.extend(earlier.filter(|trigger| Some(trigger) != current));
         // A new host may become the only one left, so it learns them from the others.
         let known = self.noted.values().flat_map(|other| &other.earlier_triggers);
         noted.earlier_triggers.extend(known.cloned());

@@ -102,6 +102,8 @@ pub struct Predecessor {
     pub hosts: Vec<String>,
     /// The peer URLs of its members.
     pub peer_urls: Vec<String>,
+    /// The triggers of its completed restores.
+    pub used_triggers: BTreeSet<String>,
 }
 
 impl Deref for Desired {

@@ -168,11 +168,8 @@ fn force_new_cluster(
 
 /// Extends `trigger` until it starts a restore, which a configured or used one does not.
 fn unused(state: &ClusterState<'_>, mut trigger: String) -> String {
-    let marks = state.restore_marks();
     let is_taken = |trigger: &str| {
-        state.desired.restore_trigger() == Some(trigger)
-            || marks.iter().any(|mark| mark.is_done && mark.trigger.as_deref() == Some(trigger))
-            || state.is_earlier_trigger(trigger)
+        state.desired.restore_trigger() == Some(trigger) || state.is_used_trigger(trigger)
     };
     while is_taken(&trigger) {
         trigger += " again";

@@ -339,7 +339,8 @@ fn a_recovery_moves_old_directories_aside_but_a_new_cluster_does_not() {
         errors.iter().any(|error| error.summary.contains("is not managed"))
     };
     for from in ["latest", "disk:1"] {
-        let recovery = recovering(&with_restore(from, &[], None), &desired(3));
+        let recovery =
+            recovering(&with_restore(from, &[], None), &desired(3), &Observed::default());
         assert_eq!(old_directories(&recovery, &facts).len(), 3);
         assert!(!is_refused(recovery), "{from}");
     }
@@ -349,7 +350,8 @@ fn a_recovery_moves_old_directories_aside_but_a_new_cluster_does_not() {
 
 #[test]
 fn restoring_an_older_disk_warns_with_both_revisions() {
-    let recovery = recovering(&with_restore("disk:1", &[], None), &desired(3));
+    let recovery =
+        recovering(&with_restore("disk:1", &[], None), &desired(3), &Observed::default());
     let diagnostics = check(Stage::PlanCreation, &View::of(recovery, rebuilt([50, 52, 50])));
     let [warning] = &about_copies(&diagnostics)[..] else { panic!("{diagnostics:?}") };
     assert!(warning.contains("may be newer") && warning.contains("revision 52"), "{warning}");

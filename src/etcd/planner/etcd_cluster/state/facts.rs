@@ -152,10 +152,14 @@ impl<'a> ClusterState<'a> {
         self.observed.restore_marks(self.desired)
     }
 
-    /// Whether a host knows of a restore with this trigger that a later one has followed.
-    pub(crate) fn is_earlier_trigger(&self, trigger: &str) -> bool {
-        let mut manifests = self.nodes().filter_map(|key| self.manifest(key));
-        manifests.any(|manifest| manifest.earlier_triggers.contains(trigger))
+    /// Whether a restore with this trigger is known to have completed.
+    pub(crate) fn is_used_trigger(&self, trigger: &str) -> bool {
+        self.observed.used_triggers().contains(trigger)
+    }
+
+    /// Whether the latest restore on a host, completed or not, has this trigger.
+    pub(crate) fn is_latest_trigger(&self, trigger: Option<&str>) -> bool {
+        self.restore_marks().iter().any(|mark| mark.trigger.as_deref() == trigger)
     }
 
     pub(crate) fn unknown_members(&self) -> Vec<&MemberFact> {

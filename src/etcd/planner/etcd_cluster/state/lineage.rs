@@ -55,12 +55,13 @@ impl ClusterState<'_> {
     }
 }
 
-/// `desired` as the recovery of `lost`.
-pub(crate) fn recovering(desired: &Desired, lost: &Desired) -> Desired {
+/// `desired` as the recovery of `lost`, whose hosts were last observed as `known`.
+pub(crate) fn recovering(desired: &Desired, lost: &Desired, known: &Observed) -> Desired {
     let predecessor = Predecessor {
         lineage: lineage(lost, &Observed::default()),
         hosts: lost.nodes.values().map(|node| node.host.clone()).collect(),
         peer_urls: lost.nodes.values().map(|node| lost.peer_url(node)).collect(),
+        used_triggers: known.used_triggers(),
     };
     desired.with(|next| next.change.predecessor = Some(predecessor)).with_lineage_of(lost)
 }
@@ -115,7 +116,8 @@ mod tests {
             next.restored_from = Some(format!("2026/12/20261221T093000Z-{}-k8s.db.age", next.id));
             next.incarnation = 2;
         });
-        let attempt = recovering(&desired(3), &lost).with(|next| next.incarnation = 3);
+        let attempt =
+            recovering(&desired(3), &lost, &observed(&lost)).with(|next| next.incarnation = 3);
         assert_eq!(lineage(&attempt, &observed(&attempt)), lineage(&lost, &observed(&lost)));
     }
 
@@ -128,9 +130,9 @@ mod tests {
             notes.wrote(&key(node), &manifest);
             manifest.incarnation
         };
-        let begun = Restored::begin(None, "member:1".to_owned(), 0);
-        let done = Note::Restored(Restored { is_done: true, ..begun.clone() });
-        assert_eq!(write("1", Note::Restored(begun)), None);
+        let started = Restored::begin(None, "member:1".to_owned(), 0);
+        let done = Note::Restored(Restored { is_done: true, ..started.clone() });
+        assert_eq!(write("1", Note::Restored(started)), None);
         assert_eq!([write("1", done.clone()), write("1", done)], [Some(2); 2]);
         assert_eq!(write("2", Note::Started), Some(2));
     }

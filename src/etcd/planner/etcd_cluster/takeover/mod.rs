@@ -14,6 +14,7 @@ mod options;
 pub(crate) mod peer_url;
 mod report;
 mod retirement;
+mod rollback;
 mod server_names;
 mod unconverged;
 mod upkeep;
@@ -27,6 +28,7 @@ pub use options::options_of;
 pub(crate) use options::read_options;
 pub(crate) use report::report;
 pub(crate) use retirement::warn_of_last_backup;
+pub(crate) use rollback::check_destroy;
 pub(crate) use upkeep::{check_originals, stale_copies, upkeep};
 pub use upkeep::{needs_copies, original_certificates, server_certificates};
 

@@ -7,7 +7,12 @@ use model::Diagnostics;
 
 use crate::{
     backup::RestoreConfig,
-    etcd_cluster::{preflight::View, spec::config::Config, state::cluster::ClusterState},
+    etcd_cluster::{
+        change::nodes::forces_new_cluster, preflight::View, spec::config::Config,
+        state::cluster::ClusterState,
+    },
+    lifecycle::on_hosts::OnHostsExt as _,
+    name::NodeKey,
 };
 
 pub(crate) fn check(view: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
@@ -16,8 +21,10 @@ pub(crate) fn check(view: &View, state: &ClusterState<'_>, diagnostics: &mut Dia
         return;
     };
     // The steps finish or skip a restore that a host still records as its last.
-    let is_last = state.restore_marks().iter().any(|mark| mark.trigger.as_deref() == Some(trigger));
-    if is_last || !state.is_earlier_trigger(trigger) {
+    if state.is_latest_trigger(Some(trigger)) {
+        return refuse_removals(view, trigger, diagnostics);
+    }
+    if !state.is_used_trigger(trigger) && !view.known.used_triggers().contains(trigger) {
         return;
     }
     diagnostics
@@ -33,6 +40,38 @@ pub(crate) fn check(view: &View, state: &ClusterState<'_>, diagnostics: &mut Dia
             "Update the configuration, or remove the `restore` block. To restore again, set a \
              trigger that has not been used.",
         );
+}
+
+/// A `member:` block lifts the limits on changes of `nodes`. Once its recovery is done, the members
+/// that it would give up are those of the recovered cluster.
+fn refuse_removals(view: &View, trigger: &str, diagnostics: &mut Diagnostics) {
+    let desired = &view.desired;
+    let Some(before) = view.before.as_ref().filter(|before| forces_new_cluster(before, desired))
+    else {
+        return;
+    };
+    let known = ClusterState::new(before, &view.known);
+    let is_recovered = |key: &&NodeKey| {
+        let mark = known.manifest(key).and_then(|manifest| manifest.restored);
+        mark.is_some_and(|mark| mark.is_done && mark.trigger.as_deref() == Some(trigger))
+    };
+    let leaving = before.leaving(desired);
+    let serving = leaving.iter().filter(is_recovered).filter(|key| known.is_healthy(key));
+    let serving: Vec<String> = serving.map(|key| before.label(key)).collect();
+    if serving.is_empty() {
+        return;
+    }
+    diagnostics
+        .error(
+            Config::RESTORE.member(RestoreConfig::TRIGGER),
+            format!("Cluster {} has already been recovered with this trigger", desired.name),
+            format!(
+                "This configuration may be outdated: it removes healthy members of the recovered \
+                 cluster: {}. Nothing was changed.",
+                serving.join(", ")
+            ),
+        )
+        .hint("Update the configuration, or remove the `restore` block.");
 }
 
 #[cfg(test)]
@@ -68,16 +107,23 @@ mod tests {
     /// The hosts of `nodes` record the start of a restore, and its end if it `is_done`.
     fn restore(facts: &mut Observed, nodes: &[&str], trigger: &str, is_done: bool) {
         let cluster = configured(trigger);
-        let begun = Restored::begin(cluster.restore.as_ref(), "a.db".to_owned(), 0);
+        let started = Restored::begin(cluster.restore.as_ref(), "a.db".to_owned(), 0);
         for node in nodes {
-            write(facts, &cluster, node, Note::Restored(begun.clone()));
-            write(facts, &cluster, node, Note::Restored(Restored { is_done, ..begun.clone() }));
+            write(facts, &cluster, node, Note::Restored(started.clone()));
+            write(facts, &cluster, node, Note::Restored(Restored { is_done, ..started.clone() }));
         }
     }
 
     fn is_refused(facts: &Observed, before: &Desired, trigger: &str) -> bool {
-        let cluster = configured(trigger).with_previous(before);
-        let view = View { before: Some(before.clone()), ..View::of(cluster, facts.clone()) };
+        is_change_refused(facts, before, configured(trigger))
+    }
+
+    fn is_change_refused(facts: &Observed, before: &Desired, cluster: Desired) -> bool {
+        let view = View {
+            before: Some(before.clone()),
+            known: facts.clone(),
+            ..View::of(cluster.with_previous(before), facts.clone())
+        };
         let diagnostics = preflight::check(Stage::PlanChange, &view).0;
         diagnostics.iter().any(|found| found.is_error() && found.summary.ends_with("this trigger"))
     }
@@ -116,5 +162,41 @@ mod tests {
             lose(&mut facts, node);
         }
         assert!(is_refused(&facts, &desired(3), "monday"));
+    }
+
+    #[test]
+    fn a_recovery_on_reinstalled_hosts_keeps_the_used_triggers() {
+        let mut lost = observed(&desired(3));
+        for trigger in ["monday", "tuesday"] {
+            restore(&mut lost, &ALL, trigger, true);
+        }
+        let mut reinstalled = observed(&desired(3));
+        for node in ALL {
+            host_mut(&mut reinstalled, node).owner = None;
+        }
+        let known = Observed::stored(&reinstalled.with_last_known_machines(&lost).store());
+        let recovery = desired(3).recreated(&configured("fire"), &known, Stage::Change);
+        let recovery = recovery.expect("a recovery");
+        // These facts are those of an import, which has no private state.
+        let mut recovered = observed(&desired(3));
+        let mark = Restored::begin(recovery.restore.as_ref(), "a.db".to_owned(), 0);
+        write(&mut recovered, &recovery, "1", Note::Restored(Restored { is_done: true, ..mark }));
+        let triggers = ["monday", "tuesday", "fire", "new"];
+        let refused = triggers.map(|trigger| is_refused(&recovered, &desired(3), trigger));
+        assert_eq!(refused, [true, true, false, false]);
+    }
+
+    #[test]
+    fn a_used_member_block_cannot_remove_members_of_the_recovered_cluster() {
+        let mut old_checkout = configured("fire");
+        old_checkout.restore.as_mut().expect("a block").from = "member:1".to_owned();
+        let mut facts = observed(&desired(3));
+        restore(&mut facts, &["1"], "fire", true);
+        let alone = old_checkout.with(|next| next.nodes.retain(|node, _| *node == key("1")));
+        // An interrupted recovery gives up members that were never part of it.
+        assert!(!is_change_refused(&facts, &desired(3), alone.clone()));
+        restore(&mut facts, &ALL, "fire", true);
+        assert!(is_change_refused(&facts, &desired(3), alone));
+        assert!(!is_change_refused(&facts, &desired(3), old_checkout));
     }
 }

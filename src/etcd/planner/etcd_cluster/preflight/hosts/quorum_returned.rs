@@ -2,28 +2,42 @@
 //!
 //! For example, nodes 2 and 3 are declared gone and get new hosts, but their old hosts come back
 //! before the apply, while member 1 is stopped. The steps are planned from the new hosts, and see
-//! no quorum. Only the refresh has observed the old ones, so a return after the plan goes
-//! unnoticed.
+//! no quorum. The plan therefore asks the refresh, and the apply observes the old hosts again.
 
 use model::Diagnostics;
 
-use crate::etcd_cluster::{
-    change::nodes::{forces_new_cluster, former_members},
-    preflight::View,
-    spec::config::Config,
-    state::cluster::ClusterState,
+use crate::{
+    etcd_cluster::{
+        change::{
+            Desired,
+            nodes::{forces_new_cluster, former_members},
+        },
+        preflight::View,
+        spec::config::Config,
+        state::cluster::ClusterState,
+    },
+    observation::observed::Observed,
 };
 
 pub(crate) fn check(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
-    let desired = &view.desired;
-    let Some(before) = view.before.as_ref().filter(|before| forces_new_cluster(before, desired))
-    else {
+    if let Some(before) = &view.before {
+        refuse(before, &view.desired, &view.known, diagnostics);
+    }
+}
+
+/// `known` has the facts of the hosts of `before`.
+pub(crate) fn refuse(
+    before: &Desired,
+    desired: &Desired,
+    known: &Observed,
+    diagnostics: &mut Diagnostics,
+) {
+    if !forces_new_cluster(before, desired) {
         return;
-    };
-    let known = ClusterState::new(before, &view.known);
+    }
+    let known = ClusterState::new(before, known);
     // Clients may already write to the forced cluster, so a recovery that has started is finished.
-    let marks = known.restore_marks();
-    if marks.iter().any(|mark| mark.trigger.as_deref() == desired.restore_trigger()) {
+    if known.is_latest_trigger(desired.restore_trigger()) {
         return;
     }
     let former = former_members(before, desired);

@@ -238,7 +238,10 @@ mod tests {
 
     #[test]
     fn a_second_recovery_is_refused_on_the_hosts_from_before_the_first() {
-        let view = View::of(recovering(&desired(3), &recovered(2)), observed(&desired(3)));
+        let view = View::of(
+            recovering(&desired(3), &recovered(2), &Observed::default()),
+            observed(&desired(3)),
+        );
         let errors = check(Stage::PlanCreation, &view).errors().0;
         assert!(errors.len() == 1 && errors[0].summary.starts_with("A superseded"), "{errors:?}");
     }
@@ -246,8 +249,10 @@ mod tests {
     #[test]
     fn an_unfinished_recovery_continues_only_with_the_configured_backup() {
         let hint = |configured: &str| {
-            let mut view =
-                View::of(recovering(&recovered(1), &desired(3)), observed(&recovered(2)));
+            let mut view = View::of(
+                recovering(&recovered(1), &desired(3), &Observed::default()),
+                observed(&recovered(2)),
+            );
             view.answers.backup = Some(("monday".to_owned(), None));
             view.answers.configured_backup = Some(configured.to_owned());
             let mut errors = check(Stage::PlanCreation, &view).errors().0.into_iter();

@@ -1,6 +1,6 @@
 //! Queries on the observed facts of a cluster.
 
-use std::borrow::Cow;
+use std::{borrow::Cow, collections::BTreeSet};
 
 use formats::etcd::configuration::Configuration;
 
@@ -96,6 +96,17 @@ impl Observed {
         self.hosts
             .keys()
             .any(|key| self.manifest(key).is_some_and(|manifest| manifest.bootstrapped))
+    }
+
+    /// The triggers of the completed restores that the observed hosts record.
+    pub(crate) fn triggers_on_hosts(&self) -> BTreeSet<String> {
+        let mut triggers = BTreeSet::new();
+        for manifest in self.hosts.keys().filter_map(|key| self.manifest(key)) {
+            let completed = manifest.restored.filter(|mark| mark.is_done);
+            triggers.extend(completed.and_then(|mark| mark.trigger));
+            triggers.extend(manifest.earlier_triggers);
+        }
+        triggers
     }
 
     /// The records of a restore on the hosts of the configured nodes.

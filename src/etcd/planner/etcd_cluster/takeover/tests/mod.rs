@@ -1,5 +1,6 @@
 mod converging;
 mod ending;
+mod rollback;
 mod unsupported_members;
 
 use expect_test::{Expect, expect};
