@@ -82,20 +82,22 @@ fn no_replacement_costs_a_working_etcd_its_quorum() -> Outcome {
         arguments.extend(flags.iter().map(String::as_str));
         tree.terragrunt(COMPUTE, &arguments)
     };
-    plan(&cluster.tree, &["lunacp03"])?.expect_ok();
+    // The state has only the names of the VMs, so a plan that the hook admits fails later.
+    let admitted = "will be replaced, as requested";
+    plan(&cluster.tree, &["lunacp03"])?.expect_output(admitted);
     let refusal = plan(&cluster.tree, &names)?;
     expect_refusal(&refusal, "would lose it without lunacp01, lunacp02, lunacp03.");
     let (_, rest) = refusal.text.split_once("DISCARD_ETCD=").ok_or("a confirmation")?;
     cluster.tree.set("DISCARD_ETCD", rest.split('.').next().unwrap_or_default());
-    plan(&cluster.tree, &names)?.expect_ok();
+    plan(&cluster.tree, &names)?.expect_output(admitted);
 
     cluster.tree.set("DISCARD_ETCD", "lunacp01-outdated");
     cluster.site().stop(12)?;
     until("the others have a quorum", || cluster.site().etcd_shell(11, "etcdctl put a b").is_ok())?;
     expect_refusal(&plan(&cluster.tree, &["lunacp03"])?, "would lose it without lunacp03.");
-    plan(&cluster.tree, &["lunacp02"])?.expect_ok();
+    plan(&cluster.tree, &["lunacp02"])?.expect_output(admitted);
     cluster.site().stop(13)?;
-    plan(&cluster.tree, &names)?.expect_ok();
+    plan(&cluster.tree, &names)?.expect_output(admitted);
     Ok(())
 }
 

@@ -144,6 +144,17 @@ mod tests {
     }
 
     #[test]
+    fn the_triggers_that_0_7_0_has_stored_are_read() {
+        let mut facts = observed(&desired(3));
+        let owner = host_mut(&mut facts, "1").owner.as_mut().expect("an owner");
+        owner.manifest = owner.manifest.replacen('{', r#"{"earlier_triggers":["monday"],"#, 1);
+        assert!(is_refused(&facts, &desired(3), "monday"));
+        let private = r#"{"hosts":{},"used_triggers":["monday"]}"#;
+        let known: Observed = serde_json::from_str(private).expect("facts");
+        assert!(known.used_triggers().contains("monday"));
+    }
+
+    #[test]
     fn a_restore_that_never_finished_can_be_tried_again() {
         let mut facts = observed(&desired(3));
         restore(&mut facts, &ALL, "monday", false);
