@@ -97,12 +97,16 @@ async fn propose(
     keys.retain(|key, _| prefix.covers(key));
     let subject = format!("below {prefix}, as of revision {revision}");
     if keys.is_empty() {
-        return Err(format!(
-            "there was no key {subject} ({}). Check the prefix, and take a revision from \
-             `terraform-provider-etcd history`: a time selects the last delta before it",
-            origin(&backup)
-        )
-        .into());
+        let choice = if backup.replay.written_by_s.is_some() {
+            "take a revision from `terraform-provider-etcd history`: a time selects the last \
+             delta before it"
+        } else {
+            "choose a snapshot from when the keys existed: `terraform-provider-etcd backups` \
+             lists them"
+        };
+        let origin = origin(&backup);
+        let cause = format!("there was no key {subject} ({origin})");
+        return Err(format!("{cause}. Check the prefix, and {choice}").into());
     }
     let keys = Vec::from_iter(keys);
     let destination = cluster.destination().await?;
