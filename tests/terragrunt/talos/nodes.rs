@@ -1,6 +1,8 @@
 //! Control planes and a worker of real Talos, from their first configuration to an upgrade.
 
-use tests::{Outcome, Run, cluster::until};
+use std::collections::BTreeSet;
+
+use tests::{Outcome, cluster::until};
 
 use super::{
     BOOTSTRAP, FILE, add,
@@ -40,13 +42,14 @@ fn a_new_version_is_reported_and_an_unsafe_one_is_refused() -> Outcome {
 
     // Without --nodes, talosctl would reboot all nodes at once.
     tree.pretend_versions("v1.11.4", "1.31.4")?;
-    let mut rollbacks = 0;
+    let mut advised = BTreeSet::new();
     until("the plan advises a rollback", || {
-        let advice = |plan: Run| plan.text.matches("--nodes").count();
-        rollbacks = cluster.plan().map_or(0, advice);
-        rollbacks > 0
+        let text = cluster.plan().map(|plan| plan.text).unwrap_or_default();
+        let addresses = text.split("--nodes").skip(1).filter_map(|rest| rest.split_once('`'));
+        advised = addresses.map(|(address, _)| address.trim().to_owned()).collect();
+        !advised.is_empty()
     })?;
-    assert_eq!(rollbacks, 1);
+    assert_eq!(advised, BTreeSet::from(["fd00:102::11".to_owned()]));
     Ok(())
 }
 
