@@ -169,7 +169,7 @@ mod tests {
 
     /// The most seconds that the rows of a tier may have together. Make room by moving a test to a
     /// later tier.
-    const BUDGETS: [(Tier, u64); 3] = [(Tier::First, 450), (Tier::Ci, 900), (Tier::Gate, 8100)];
+    const BUDGETS: [(Tier, u64); 3] = [(Tier::First, 450), (Tier::Ci, 900), (Tier::Gate, 7580)];
 
     /// What the first tier may install. Any other peer or root takes minutes to build.
     const FIRST_NEEDS: [&str; 11] = [
