@@ -1,5 +1,7 @@
 //! Corrects the starting point of an update for the machines that its settings lead to.
 
+use std::collections::BTreeMap;
+
 use model::{Diagnostic, Diagnostics};
 use planning::text::sentence;
 
@@ -24,6 +26,24 @@ pub struct Machines {
     /// The nodes whose new `machine` is not there yet, so that the steps can change until the
     /// apply.
     pub pending: Vec<NodeKey>,
+    /// Why the update cannot start, if its starting point is contradictory.
+    pub refusal: Option<Diagnostic>,
+}
+
+/// Refuses a corrected `prior` in which a readdressed node has the host that another node still
+/// has. For example, two machines swap their addresses, and one of them is down.
+pub fn shared_host(prior: &Nodes) -> Option<Diagnostic> {
+    let mut routes = BTreeMap::new();
+    prior.entries.iter().find_map(|(key, node)| {
+        let route = (&node.host, node.port.unwrap_or(22), &node.ssh_profile);
+        let other = routes.insert(route, key)?;
+        let summary = format!("Nodes \"{other}\" and \"{key}\" would both be at {}", node.host);
+        let cause = "One of them has taken that address, and the machine of the other was not \
+                     found at a new one. Nothing was changed.";
+        let hint = "Make that machine reachable, and apply again. If it is lost or is to be \
+                    replaced, first use an address that no node in the state has.";
+        Some(Diagnostic::error(summary, cause).with_hint(hint).at(NODES))
+    })
 }
 
 impl Machines {

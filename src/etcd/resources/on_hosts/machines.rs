@@ -5,7 +5,7 @@ use planner::{
     lifecycle::{
         check::Stage,
         identity::NodeChange,
-        machines::Machines,
+        machines::{Machines, shared_host},
         on_hosts::{OnHosts as _, OnHostsExt as _},
     },
     observation::observed::Observed,
@@ -48,8 +48,15 @@ pub(super) async fn observe<K: ResourceType>(
         previous.hosts = probe(&hosts, &desired.owner(), request, &mut Diagnostics::new()).await;
     }
     let nodes = &mut prior.common_mut().nodes;
+    let mut corrected = nodes.clone();
     for change in changes {
-        diagnostics.extend(machines.identify(change, &previous, before, nodes));
+        diagnostics.extend(machines.identify(change, &previous, before, &mut corrected));
+    }
+    machines.refusal = shared_host(&corrected);
+    // A failed update stores `prior`, which must remain readable.
+    match &machines.refusal {
+        Some(refusal) => diagnostics.0.push(refusal.clone()),
+        None => *nodes = corrected,
     }
     machines
 }

@@ -54,6 +54,9 @@ pub(super) async fn update<K: ResourceType>(
         let planned = K::read(&change.planned, &context.archives, ignored);
         let machines =
             machines::observe::<K>(setup, &mut change.prior, &known, &planned, ignored).await;
+        if let Some(refusal) = machines.refusal {
+            return updated(change, Err(refusal.into()));
+        }
         let probed = &machines.probed;
         unidentified.extend(probed.hosts.keys().filter(|key| probed.host(key).is_none()).cloned());
         if !probed.hosts.is_empty() {
