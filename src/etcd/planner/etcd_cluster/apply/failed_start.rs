@@ -36,11 +36,36 @@ pub fn start_hints(state: &ClusterState<'_>, is_bootstrapped: bool) -> Vec<Strin
     if !is_bootstrapped {
         // etcd creates its WAL before it has parsed all options, and writes the member list later.
         let command = |key| format!("\n  {}:\n  {}", desired.label(key), discard_data(state, key));
-        let commands: String = state.observed_nodes().map(command).collect();
+        // Only the facts of a host give its command a guard against a late use.
+        let reachable = state.observed_nodes().filter(|key| state.host(key).is_some());
+        let commands: String = reachable.map(command).collect();
         hints.push(format!(
             "If an earlier start of this new cluster failed, its data has no member list. On each \
              host, stop the unit and move the data aside as root, then apply again:{commands}"
         ));
     }
     hints
+}
+
+#[cfg(test)]
+mod tests {
+    use expect_test::expect;
+
+    use super::*;
+    use crate::etcd_cluster::fixture::{desired, half_created, lose, observed_as};
+
+    #[test]
+    fn only_a_new_cluster_gets_a_command_for_each_reachable_host() {
+        let desired = desired(3);
+        let mut facts = observed_as(&desired, half_created);
+        lose(&mut facts, "3");
+        let state = ClusterState::new(&desired, &facts);
+        expect![[r#"
+            If an earlier start of this new cluster failed, its data has no member list. On each host, stop the unit and move the data aside as root, then apply again:
+              node 1 (10.0.1.11):
+              if [ "0$(stat -c %W /var/lib/etcd/etcd-k8s-1/member 2>/dev/null)" -gt 1790003600 ]; then echo 'outdated: the member has rejoined' >&2; false; else systemctl stop etcd-k8s-1.service && mv /var/lib/etcd/etcd-k8s-1/* $(mktemp -d /var/lib/etcd/etcd-k8s-1.before.XXXX); fi
+              node 2 (10.0.1.12):
+              if [ "0$(stat -c %W /var/lib/etcd/etcd-k8s-2/member 2>/dev/null)" -gt 1790003600 ]; then echo 'outdated: the member has rejoined' >&2; false; else systemctl stop etcd-k8s-2.service && mv /var/lib/etcd/etcd-k8s-2/* $(mktemp -d /var/lib/etcd/etcd-k8s-2.before.XXXX); fi"#]].assert_eq(&start_hints(&state, false).join("\n"));
+        assert_eq!(start_hints(&state, true), Vec::<String>::new());
+    }
 }
