@@ -46,6 +46,11 @@ impl NodeConfig {
     pub fn path(key: &(impl ToString + ?Sized), attribute: AttributeName) -> Path {
         NODES.key(key.to_string()).member(attribute)
     }
+
+    /// What decides which machine SSH reaches. No two nodes may share it.
+    pub fn ssh_route(&self) -> (&str, i64, Option<&str>) {
+        (&self.host, self.port.unwrap_or(22), self.ssh_profile.as_deref())
+    }
 }
 
 /// A node with resolved addresses.
@@ -90,8 +95,7 @@ pub fn resolve(
             );
             continue;
         }
-        let ssh_route = (&config.host, config.port.unwrap_or(22), &config.ssh_profile);
-        if let Some(other) = ssh_routes.insert(ssh_route, key) {
+        if let Some(other) = ssh_routes.insert(config.ssh_route(), key) {
             diagnostics.error(
                 NodeConfig::path(key, NodeConfig::HOST),
                 "Two nodes on one host",

@@ -181,9 +181,12 @@ impl Nodes {
 
     /// Changes how a node is reached, and states the addresses that it would otherwise derive from
     /// `host`.
-    pub fn readdress(&mut self, key: &str, host: &str, kept: &Node) {
+    pub fn readdress(&mut self, key: &str, now: &NodeConfig, kept: &Node) {
         let mut node = self.value.get(key).plain().clone();
-        node.set("host", Value::string(host));
+        node.set("host", Value::string(&now.host));
+        if self.entries.get(key).is_some_and(|was| was.port != now.port) {
+            node.set("port", now.port.map_or(Value::Null, Value::integer));
+        }
         node.set("address", Value::string(kept.address.to_string()));
         node.set("advertise", Value::string(&kept.advertise));
         self.set_node(key, node);

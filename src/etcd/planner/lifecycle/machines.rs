@@ -30,18 +30,24 @@ pub struct Machines {
     pub refusal: Option<Diagnostic>,
 }
 
-/// Refuses a corrected `prior` in which a readdressed node has the host that another node still
-/// has. For example, two machines swap their addresses, and one of them is down.
-pub fn shared_host(prior: &Nodes) -> Option<Diagnostic> {
+/// Refuses `corrected` nodes of which a readdressed one has the host that another still has. For
+/// example, two machines swap their addresses, and one of them is down.
+pub fn shared_host(stored: &Nodes, corrected: &Nodes) -> Option<Diagnostic> {
     let mut routes = BTreeMap::new();
-    prior.entries.iter().find_map(|(key, node)| {
-        let route = (&node.host, node.port.unwrap_or(22), &node.ssh_profile);
-        let other = routes.insert(route, key)?;
+    corrected.entries.iter().find_map(|(key, node)| {
+        let other = routes.insert(node.ssh_route(), key)?;
+        let has_kept_host = stored.entries.get(key).is_some_and(|was| was.host == node.host);
+        let (moved, missing) = if has_kept_host { (other, key) } else { (key, other) };
         let summary = format!("Nodes \"{other}\" and \"{key}\" would both be at {}", node.host);
-        let cause = "One of them has taken that address, and the machine of the other was not \
-                     found at a new one. Nothing was changed.";
-        let hint = "Make that machine reachable, and apply again. If it is lost or is to be \
-                    replaced, first use an address that no node in the state has.";
+        let cause = format!(
+            "Node \"{moved}\" has taken that address, and the machine of node \"{missing}\" was \
+             not found at a new one. Nothing was changed."
+        );
+        let hint = format!(
+            "Make the machine of node \"{missing}\" reachable, and apply again. If it is lost or \
+             is to be replaced, give node \"{moved}\" a `host` that no node in the state has, \
+             such as a DNS name."
+        );
         Some(Diagnostic::error(summary, cause).with_hint(hint).at(NODES))
     })
 }
@@ -60,7 +66,7 @@ impl Machines {
         let Some(fact) = self.probed.hosts.get(key) else { return Diagnostics::new() };
         match change.identify(&self.known, &self.probed, previous.host(key)) {
             NodeIdentity::Readdressed => {
-                prior.readdress(key.as_str(), &now.host, &before.nodes()[key]);
+                prior.readdress(key.as_str(), now, &before.nodes()[key]);
                 self.known.replace_machine(key, fact.clone());
             }
             NodeIdentity::Rebuilt => self.known.replace_machine(key, fact.clone()),
@@ -84,5 +90,38 @@ impl Machines {
     /// The nodes whose previous machine still answers, so that Core has yet to replace it.
     pub(crate) fn to_be_replaced(&self) -> impl Iterator<Item = String> {
         self.pending.iter().filter(|key| self.probed.host(key).is_some()).map(ToString::to_string)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        config::node::NodeConfig,
+        etcd_cluster::fixture::{config, desired, key},
+    };
+
+    /// The refusal after these nodes of two were found at these hosts and ports.
+    fn refusal(found: &[(&str, &str, Option<i64>)]) -> Option<Diagnostic> {
+        let stored = config(2).common.nodes;
+        let mut corrected = stored.clone();
+        for &(name, host, port) in found {
+            let now = NodeConfig { host: host.to_owned(), port, ..NodeConfig::default() };
+            corrected.readdress(name, &now, &desired(3).nodes[&key(name)]);
+        }
+        shared_host(&stored, &corrected)
+    }
+
+    #[test]
+    fn the_refusal_names_the_node_that_has_taken_the_address() {
+        for (moved, host) in [("1", "10.0.1.12"), ("2", "10.0.1.11")] {
+            let refusal = refusal(&[(moved, host, None)]).expect("a refusal");
+            assert!(refusal.hint.contains(&format!("give node \"{moved}\"")), "{}", refusal.hint);
+        }
+    }
+
+    #[test]
+    fn nodes_can_move_behind_one_address_with_different_ports() {
+        assert_eq!(refusal(&[("1", "gateway", Some(2201)), ("2", "gateway", Some(2202))]), None);
     }
 }

@@ -52,7 +52,7 @@ pub(super) async fn observe<K: ResourceType>(
     for change in changes {
         diagnostics.extend(machines.identify(change, &previous, before, &mut corrected));
     }
-    machines.refusal = shared_host(&corrected);
+    machines.refusal = shared_host(nodes, &corrected);
     // A failed update stores `prior`, which must remain readable.
     match &machines.refusal {
         Some(refusal) => diagnostics.0.push(refusal.clone()),
