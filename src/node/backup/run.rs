@@ -303,7 +303,7 @@ async fn attempt(
         let places = Destinations { bucket: claim_bucket, folder: &folder, directory: None };
         let place = places.path(name);
         return Ok(CompletedBackup {
-            text: format!("another host has already taken this backup: {place}"),
+            text: format!("this backup has already been taken: {place}"),
             taken_ms: name.taken_s * 1000,
             place,
             is_ours: false,

@@ -62,7 +62,7 @@ async fn undo(arguments: &UndoArguments, source: &Source, cluster: &Cluster<'_>)
     if arguments.dry_run {
         return Ok(Output { text: format!("Without --dry-run, undo writes {keys}.\n"), exit_code });
     }
-    show("The keys return in several steps, and a client's write from now on always wins.\n")?;
+    show("Keys are written in batches, and a client's write from now on always wins.\n")?;
     let reads_state = arguments.source.states.iter().any(|path| path == "-");
     if !arguments.yes && !confirm(&format!("Write {keys}? [y/N] "), reads_state)? {
         return Ok(Output { text: "Nothing was written.\n".to_owned(), exit_code: 1 });
