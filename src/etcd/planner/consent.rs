@@ -42,13 +42,26 @@ pub(crate) enum Disruption {
     Stop { node: NodeKey },
     SetDataAside { node: NodeKey },
     ChangeDisks { node: NodeKey, to: String },
-    RemoveLost { node: NodeKey, member_id: u64 },
-    RemoveCorrupt { node: NodeKey, member_id: u64 },
+    RemoveLost { node: NodeKey, member_id: Option<u64> },
+    RemoveCorrupt { node: NodeKey, member_id: Option<u64> },
     RemoveToMoveData { node: NodeKey },
     RemoveFormer { node: NodeKey, host: String, remaining: usize },
     RemoveOld { member_id: u64 },
-    Withdraw { member_id: u64 },
+    Withdraw { member_id: Option<u64> },
     AddLearner { node: NodeKey },
+}
+
+impl Disruption {
+    /// Whether announcing this disruption permits `needed`. A plan without quorum cannot know the ID
+    /// of a member whose data is lost, so it announces the removal for that node.
+    fn permits(&self, needed: &Self) -> bool {
+        match (self, needed) {
+            (Self::RemoveLost { node, member_id: None }, Self::RemoveLost { node: other, .. }) => {
+                node == other
+            }
+            _ => self == needed,
+        }
+    }
 }
 
 /// One announced disruption.
@@ -76,7 +89,7 @@ impl Consent {
 
     /// The grant with the lowest promised fault tolerance, if the disruption was announced.
     pub(crate) fn grant(&self, disruption: &Disruption) -> Option<&Grant> {
-        let grants = self.0.iter().filter(|grant| grant.disruption == *disruption);
+        let grants = self.0.iter().filter(|grant| grant.disruption.permits(disruption));
         grants.min_by_key(|grant| grant.tolerance)
     }
 }

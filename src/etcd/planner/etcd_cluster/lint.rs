@@ -71,16 +71,16 @@ fn broken_rule(evidence: Evidence<'_>, step: &Step) -> Option<&'static str> {
         | Step::KeepSnapshot { node, .. }
         | Step::ChangeFormat { node, .. } => availability::require_healthy(evidence, node),
 
-        Step::RemoveMember { node, member_id, why: Removal::Corrupt } => {
+        Step::RemoveMember { member_id: None, .. } => Some("its member is not known"),
+        Step::RemoveMember { node, member_id: Some(member_id), why: Removal::Corrupt } => {
             data::remove_corrupt(evidence, node, *member_id)
         }
-        Step::RemoveMember { member_id, why: Removal::Withdrawn, .. } => {
+        Step::RemoveMember { member_id: Some(member_id), why: Removal::Withdrawn, .. } => {
             migration::withdraw(evidence, *member_id)
         }
         Step::RemoveOldMember { member_id, .. } => migration::remove_old(evidence, *member_id),
-        Step::RemoveMember { member_id, .. } | Step::RetireMember { member_id, .. } => {
-            availability::remove(evidence, *member_id)
-        }
+        Step::RemoveMember { member_id: Some(member_id), .. }
+        | Step::RetireMember { member_id, .. } => availability::remove(evidence, *member_id),
         Step::AddLearner { node } => membership::add_learner(evidence, node),
         Step::PromoteLearner { member_id, .. } => membership::promote(evidence, *member_id),
         Step::UpdateMember { node, .. } => membership::update(evidence, node),

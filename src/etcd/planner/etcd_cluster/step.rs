@@ -169,7 +169,12 @@ pub enum Step {
         to: String,
     },
     /// Removes a member that rejoins afterwards.
-    RemoveMember { node: NodeKey, member_id: u64, why: Removal },
+    RemoveMember {
+        node: NodeKey,
+        /// `None` until the member list can be read again.
+        member_id: Option<u64>,
+        why: Removal,
+    },
     /// Adds the node's peer URL as a learner.
     AddLearner { node: NodeKey },
     /// Promotes a learner, and removes the marker file that lets its unit start without data.

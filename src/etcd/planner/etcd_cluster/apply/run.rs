@@ -279,6 +279,7 @@ mod tests {
         render::files::{InitialState, fingerprint},
         spec::restore::{Restore, Restored},
         state::inputs::healthy_peer::healthy_peer,
+        step::Removal,
     };
 
     fn run(announced: Option<&[&Step]>) -> Run {
@@ -318,6 +319,20 @@ mod tests {
         create.complete(&install);
         assert!(!installs(&create, &new));
         assert!(installs(&create, &running));
+    }
+
+    #[test]
+    fn a_removal_that_was_announced_without_an_id_covers_only_its_node() {
+        let desired = desired(3);
+        let mut facts = observed(&desired);
+        lose_data(&desired, &mut facts, "2");
+        let is_permitted = |node, member_id| {
+            let removal = Step::RemoveMember { node: key(node), member_id, why: Removal::Lost };
+            run(Some(&[&removal])).next(&desired, &facts).is_ok()
+        };
+        assert!(is_permitted("2", None));
+        assert!(!is_permitted("3", None));
+        assert!(!is_permitted("2", Some(7)));
     }
 
     #[test]

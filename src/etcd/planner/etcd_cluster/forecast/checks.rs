@@ -1,9 +1,7 @@
 //! Checks of the steps that a change would take, so that the plan reports what the apply would run
 //! into.
 
-use formats::etcd::quorum::Quorum;
 use model::{Diagnostics, Path, Severity};
-use semver::Version;
 
 use crate::{
     config::node::NODES,
@@ -15,7 +13,10 @@ use crate::{
         spec::config::Config,
         state::{
             cluster::ClusterState,
-            inputs::{membership::Standing, voters::tolerance},
+            inputs::{
+                membership::Standing,
+                voters::{needs_all_voters, tolerance},
+            },
             permission::{GRANT_CAVEAT, denied},
             status::{status, why_not_healthy},
         },
@@ -190,8 +191,7 @@ fn check_joins(state: &ClusterState<'_>, plan: &Plan, diagnostics: &mut Diagnost
         };
         let healthy = voters.healthy();
         let total = voters.total();
-        let needed =
-            if strict.is_some() || total == 1 { total } else { Quorum::of(total + 1).size() };
+        let needed = voters.needed_to_add(strict.as_ref());
         if healthy >= needed {
             continue;
         }
@@ -227,12 +227,6 @@ fn check_joins(state: &ClusterState<'_>, plan: &Plan, diagnostics: &mut Diagnost
             );
         return;
     }
-}
-
-/// Whether a release adds a member only while every voter is connected. 3.5.30 and 3.6.11 relaxed
-/// this to a quorum.
-fn needs_all_voters(version: &Version) -> bool {
-    matches!((version.minor, version.patch), (5, ..30) | (6, ..11))
 }
 
 /// Warns where a step leaves no fault tolerance although a healthy cluster of this size would have

@@ -12,7 +12,7 @@ use crate::{
         phases::{
             draft::Ca,
             guards::detect_split_brain::before_full_restart,
-            members::remove_members::growth,
+            members::{join_after_quorum, remove_members::growth},
             plan::{plan_with, stages},
             transitions::{
                 rotate_ca::may_have_unobserved_members,
@@ -142,7 +142,13 @@ impl StageWalks {
             };
             let restarted: Vec<&NodeKey> = stage.nodes.keys().filter(is_restarted).collect();
             if !restarted.is_empty() && self.blocked.is_empty() {
-                self.add_missing(stage, &converged(stage, facts, &restarted), |_| true);
+                let expected = converged(stage, facts, &restarted);
+                let removals = unlisted_removals(&ClusterState::new(stage, facts));
+                if !removals.is_empty() {
+                    self.add_missing(stage, &expected, |step| !step.ends_wave());
+                    self.add(removals);
+                }
+                self.add_missing(stage, &expected, |_| true);
             }
         } else {
             self.walk(stage, facts);
@@ -197,6 +203,16 @@ impl StageWalks {
         self.lines.extend(summary::lines(after));
         self.steps.extend(steps);
     }
+}
+
+/// The removals of members without data, if there is no member list with their IDs.
+fn unlisted_removals(state: &ClusterState<'_>) -> Vec<Step> {
+    if state.members().is_some() {
+        return Vec::new();
+    }
+    let is_lost = |key: &&NodeKey| state.host(key).is_some() && !state.has_data(key);
+    let lost: Vec<&NodeKey> = state.nodes().filter(is_lost).collect();
+    join_after_quorum::removals(state, &lost)
 }
 
 /// Whether a blocker also stops an apply that finds more healthy members than the refresh did.

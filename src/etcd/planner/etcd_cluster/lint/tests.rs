@@ -38,7 +38,7 @@ fn promote(member_id: u64) -> Step {
 }
 
 fn remove(member_id: u64) -> Step {
-    Step::RemoveMember { why: Removal::Lost, node: key("2"), member_id }
+    Step::RemoveMember { why: Removal::Lost, node: key("2"), member_id: Some(member_id) }
 }
 
 #[test]
@@ -252,7 +252,7 @@ fn small_clusters() -> Vec<(Desired, Observed)> {
 }
 
 fn remove_first() -> Step {
-    Step::RemoveMember { why: Removal::Lost, node: key("1"), member_id: id(&key("1")) }
+    Step::RemoveMember { why: Removal::Lost, node: key("1"), member_id: Some(id(&key("1"))) }
 }
 
 /// A wrong rule in `state/safety.rs` fails this test, and so does one in the linter.
@@ -371,8 +371,11 @@ fn only_a_member_that_differs_from_a_quorum_is_corrupt() {
         }
         rule(&desired(3), &facts, step).is_none()
     };
-    let remove =
-        Step::RemoveMember { why: Removal::Corrupt, node: key("3"), member_id: id(&key("3")) };
+    let remove = Step::RemoveMember {
+        why: Removal::Corrupt,
+        node: key("3"),
+        member_id: Some(id(&key("3"))),
+    };
     let disarm = Step::DisarmCorrupt { node: key("1") };
     for (hashes, expected) in [
         (["a", "a", "b"], [true, false]),

@@ -73,6 +73,14 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     }
 }
 
+/// Prepares an empty host, which [`skip_futile_repairs`] leaves alone until there is a quorum.
+pub(crate) fn after_quorum(state: &ClusterState<'_>, key: &NodeKey, draft: &mut Draft<'_>) {
+    let mut preparation = Draft::new(state.clone(), draft.ca());
+    preparation.retain_findings(|node, _| node == key);
+    plan(state, &mut preparation);
+    draft.extend(preparation.finish().steps);
+}
+
 /// Installs what hosts lack for a restore. The restore starts all members, so no restart is
 /// recorded as pending.
 pub(crate) fn for_restore(state: &ClusterState<'_>, plan: &mut Draft<'_>) {

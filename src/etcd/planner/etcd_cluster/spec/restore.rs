@@ -138,6 +138,11 @@ impl Restored {
         }
     }
 
+    /// Whether the member has the data of the restore with this trigger.
+    pub(crate) fn has_completed(&self, trigger: Option<&str>) -> bool {
+        self.is_done && self.trigger.as_deref() == trigger
+    }
+
     /// Whether the data comes from a member that forced a new cluster.
     pub(crate) fn is_forced_cluster(&self) -> bool {
         self.backup.starts_with(MEMBER)

@@ -18,7 +18,10 @@ use crate::{
         },
         step::{Removal, Step},
     },
-    lifecycle::leave::{self, AsOf},
+    lifecycle::{
+        leave::{self, AsOf},
+        on_hosts::OnHostsExt as _,
+    },
     name::NodeKey,
     observation::{facts::MemberFact, observed::Observed},
 };
@@ -104,7 +107,7 @@ impl<'a> ClusterState<'a> {
             // it replaces keeps its entry too, and the number of voters stays right.
             Step::RetireMember { .. } if !self.recovering.is_empty() => self.clone(),
             Step::RetireMember { member_id, .. }
-            | Step::RemoveMember { member_id, why: Removal::Corrupt, .. } => {
+            | Step::RemoveMember { member_id: Some(member_id), why: Removal::Corrupt, .. } => {
                 self.with_facts(self.observed.without_members(|id| id == *member_id))
             }
             Step::DisarmCorrupt { .. } => {
@@ -172,6 +175,13 @@ impl<'a> ClusterState<'a> {
     /// The configured nodes whose members are healthy.
     pub(crate) fn healthy_nodes(&self) -> impl Iterator<Item = &'a NodeKey> {
         self.nodes().filter(|key| self.is_healthy(key))
+    }
+
+    /// The nodes whose healthy members would leave in a change to `next`.
+    pub(crate) fn healthy_leaving(&self, next: &Desired) -> Vec<NodeKey> {
+        let mut leaving = self.desired.leaving(next);
+        leaving.retain(|key| self.is_healthy(key));
+        leaving
     }
 
     /// Whether no member is known to serve.

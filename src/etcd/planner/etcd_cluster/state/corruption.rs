@@ -79,7 +79,11 @@ impl Verdict<'_> {
             let node = key.clone();
             let to = self.authoritative.clone();
             steps.extend(state.leads(key).then(|| Step::MoveLeader { node: node.clone(), to }));
-            steps.push(Step::RemoveMember { node, member_id, why: Removal::Corrupt });
+            steps.push(Step::RemoveMember {
+                node,
+                member_id: Some(member_id),
+                why: Removal::Corrupt,
+            });
         }
         steps.push(Step::DisarmCorrupt { node: self.authoritative.clone() });
         steps

@@ -200,12 +200,11 @@ pub(super) fn restart(
     )
 }
 
-fn removal(node: &NodeKey, member_id: u64, why: Removal) -> String {
+fn removal(node: &NodeKey, member_id: Option<u64>, why: Removal) -> String {
+    let member = member_id.map_or_else(|| "the member".to_owned(), |id| format!("member {id:x}"));
     match why {
-        Removal::Lost => format!("remove member {member_id:x} of node {node}, whose data is lost"),
-        Removal::Corrupt => {
-            format!("remove member {member_id:x} of node {node}, whose data is corrupt")
-        }
+        Removal::Lost => format!("remove {member} of node {node}, whose data is lost"),
+        Removal::Corrupt => format!("remove {member} of node {node}, whose data is corrupt"),
         Removal::Withdrawn => format!("withdraw node {node} from the old cluster"),
         Removal::Relocated(tolerance) => format!(
             "remove node {node} from the cluster to move its data; {}",

@@ -340,14 +340,15 @@ impl ClusterWork<'_> {
             Step::SetDataAside { node } => self.set_aside(node).await,
             Step::ChangeDisks { node, .. } => self.change_disks(node).await,
             Step::RemoveMember { node, member_id, why: Removal::Withdrawn } => {
-                self.hand_over_and_remove(*member_id, |last| Handover::to_old(last, node)).await
+                let member_id = require_member_id(*member_id)?;
+                self.hand_over_and_remove(member_id, |last| Handover::to_old(last, node)).await
             }
             Step::RemoveOldMember { member_id: id, .. } => {
                 self.hand_over_and_remove(*id, |last| Handover::from_old(self.desired, last, *id))
                     .await
             }
             Step::RemoveMember { node, member_id, .. } => {
-                self.remove(self.route(node)?, *member_id).await
+                self.remove(self.route(node)?, require_member_id(*member_id)?).await
             }
             Step::RetireMember { node, member_id: id, .. } => {
                 self.hand_over_and_remove(*id, |last| {

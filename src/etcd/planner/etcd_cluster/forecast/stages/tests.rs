@@ -140,8 +140,24 @@ fn a_resumed_rotation_announces_the_replacement_of_a_member_that_lost_its_data()
         host_mut(&mut facts, node).etcd_in_rotation = response;
     }
     let removal =
-        Step::RemoveMember { node: key("3"), member_id: id(&key("3")), why: Removal::Lost };
+        Step::RemoveMember { node: key("3"), member_id: Some(id(&key("3"))), why: Removal::Lost };
     let forecast = forecast(&before, after, facts);
+    assert!(forecast.steps.contains(&removal), "{:?}", forecast.lines);
+}
+
+#[test]
+fn a_rotation_without_a_member_list_announces_the_replacement_of_a_member_that_lost_its_data() {
+    let before = desired(3);
+    let after = before.with(|next| next.issuer.name = Name::parse("next").expect("a name"));
+    let mut facts = observed(&before);
+    lose_data(&before, &mut facts, "3");
+    for node in ["1", "2"] {
+        crash_loop(&mut facts, node);
+        host_mut(&mut facts, node).certificates.clear();
+    }
+    let removal = Step::RemoveMember { node: key("3"), member_id: None, why: Removal::Lost };
+    let forecast = forecast(&before, after, facts);
+    assert!(forecast.steps.iter().any(|step| matches!(step, Step::RestartTogether { .. })));
     assert!(forecast.steps.contains(&removal), "{:?}", forecast.lines);
 }
 

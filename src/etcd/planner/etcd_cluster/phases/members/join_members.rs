@@ -12,7 +12,10 @@ use crate::{
         change::Desired,
         findings::{Findings, Remedy},
         names,
-        phases::{draft::Draft, members::move_leader::move_leader_first},
+        phases::{
+            draft::Draft,
+            members::{join_after_quorum, move_leader::move_leader_first},
+        },
         render::files::files_to_join,
         state::{
             cluster::ClusterState,
@@ -126,6 +129,10 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     needs.sort_by_key(|(need, key, _)| (*need, *key));
     let obstacle = obstacle(state);
     let denied = denied(state).map(|[why, commands]| Obstacle::Denied { why, commands });
+    let nodes: Vec<&NodeKey> = needs.iter().map(|(_, key, _)| *key).collect();
+    if obstacle.is_none() && denied.is_none() && join_after_quorum::is_possible(state, &nodes) {
+        return join_after_quorum::plan(state, &nodes, plan);
+    }
     // etcd adds no member unless the live voters are a quorum of the larger cluster.
     if obstacle.is_none() && matches!(needs.first(), Some((Need::Add, ..))) {
         for (need, key, _) in &mut needs {
@@ -208,7 +215,7 @@ pub(crate) fn remove_lost_member(state: &ClusterState<'_>, nodes: &[&NodeKey]) -
         };
         may_leave(state, key, member_id).ok()?;
         let node = (*key).clone();
-        Some(Step::RemoveMember { node, member_id, why: Removal::Lost })
+        Some(Step::RemoveMember { node, member_id: Some(member_id), why: Removal::Lost })
     })
 }
 
@@ -223,7 +230,7 @@ pub(crate) fn remove_learner(state: &ClusterState<'_>, key: &NodeKey) -> Option<
     let node = key.clone();
     let member_id = member.id;
     Some([
-        Step::RemoveMember { node: node.clone(), member_id, why: Removal::Lost },
+        Step::RemoveMember { node: node.clone(), member_id: Some(member_id), why: Removal::Lost },
         Step::StopMember { node },
     ])
 }
@@ -317,7 +324,11 @@ fn replace(
         return;
     }
     plan.extend(move_leader_first(state, key));
-    plan.push_once(Step::RemoveMember { node: key.clone(), member_id, why: Removal::Lost });
+    plan.push_once(Step::RemoveMember {
+        node: key.clone(),
+        member_id: Some(member_id),
+        why: Removal::Lost,
+    });
     add(state.desired, key, host, plan);
 }
 

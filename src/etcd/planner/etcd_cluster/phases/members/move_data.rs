@@ -51,7 +51,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         plan.extend([
             Step::RemoveMember {
                 node: node(),
-                member_id,
+                member_id: Some(member_id),
                 why: Removal::Relocated(tolerance(state.desired)),
             },
             Step::StopMember { node: node() },

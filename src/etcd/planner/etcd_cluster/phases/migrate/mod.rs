@@ -118,7 +118,7 @@ pub(crate) fn withdraw(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     });
     plan.extend(listed.into_iter().map(|(key, member)| Step::RemoveMember {
         node: key.clone(),
-        member_id: member.id,
+        member_id: Some(member.id),
         why: Removal::Withdrawn,
     }));
     Flow::Stop

@@ -84,8 +84,8 @@ fn pending<'a>(state: &ClusterState<'a>) -> Option<Recovery<'a>> {
     }
     let restore = restore?;
     // A member that joined later has no mark, and got its data from the others.
-    let is_applied =
-        desired.change.is_restore_applied || marks.iter().any(|mark| is_done(mark, restore));
+    let is_applied = desired.change.is_restore_applied
+        || marks.iter().any(|mark| mark.has_completed(restore.trigger.as_deref()));
     if unfinished.is_none() && is_applied {
         return None;
     }
@@ -107,10 +107,6 @@ fn pending<'a>(state: &ClusterState<'a>) -> Option<Recovery<'a>> {
             Some(Recovery::Blocked(Blocker::RestoreAwaitsRemoval { removal: Box::new(removal) }))
         }
     }
-}
-
-fn is_done(mark: &Restored, restore: &Restore) -> bool {
-    mark.is_done && mark.trigger == restore.trigger
 }
 
 /// Whether `mark`, one of the `marks` on all hosts, belongs to a restore that must be completed.
@@ -143,7 +139,7 @@ fn from_backup(state: &ClusterState<'_>, restore: &Restore, plan: &mut Draft<'_>
     }
     let is_restored = |key: &NodeKey| {
         let mark = state.manifest(key).and_then(|manifest| manifest.restored);
-        mark.is_some_and(|mark| is_done(&mark, restore))
+        mark.is_some_and(|mark| mark.has_completed(restore.trigger.as_deref()))
     };
     for_restore(state, plan);
     plan.push(Step::RestoreMembers {

@@ -128,7 +128,7 @@ pub(crate) fn roll_back_join(
     for step in &steps {
         let wave = Plan { steps: vec![step.clone()], blocked: Vec::new() };
         check_safety(desired, &observed, &wave)?;
-        if let Step::RemoveMember { member_id, .. } = step {
+        if let Step::RemoveMember { member_id: Some(member_id), .. } = step {
             observed = observed.without_members(|id| id == *member_id);
         }
     }

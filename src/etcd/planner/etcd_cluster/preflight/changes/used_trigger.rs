@@ -11,7 +11,6 @@ use crate::{
         change::nodes::forces_new_cluster, preflight::View, spec::config::Config,
         state::cluster::ClusterState,
     },
-    lifecycle::on_hosts::OnHostsExt as _,
     name::NodeKey,
 };
 
@@ -53,11 +52,11 @@ fn refuse_removals(view: &View, trigger: &str, diagnostics: &mut Diagnostics) {
     let known = ClusterState::new(before, &view.known);
     let is_recovered = |key: &&NodeKey| {
         let mark = known.manifest(key).and_then(|manifest| manifest.restored);
-        mark.is_some_and(|mark| mark.is_done && mark.trigger.as_deref() == Some(trigger))
+        mark.is_some_and(|mark| mark.has_completed(Some(trigger)))
     };
-    let leaving = before.leaving(desired);
-    let serving = leaving.iter().filter(is_recovered).filter(|key| known.is_healthy(key));
-    let serving: Vec<String> = serving.map(|key| before.label(key)).collect();
+    let serving = known.healthy_leaving(desired);
+    let serving: Vec<String> =
+        serving.iter().filter(is_recovered).map(|key| before.label(key)).collect();
     if serving.is_empty() {
         return;
     }

@@ -8,10 +8,7 @@ use model::Diagnostics;
 
 use crate::{
     etcd_cluster::{
-        change::{
-            Desired,
-            nodes::{forces_new_cluster, former_members},
-        },
+        change::{Desired, nodes::forces_new_cluster},
         preflight::View,
         spec::config::Config,
         state::cluster::ClusterState,
@@ -40,9 +37,8 @@ pub(crate) fn refuse(
     if known.is_latest_trigger(desired.restore_trigger()) {
         return;
     }
-    let former = former_members(before, desired);
-    let serving = former.iter().filter(|former| known.is_healthy(&former.key));
-    let serving: Vec<String> = serving.map(|former| before.label(&former.key)).collect();
+    let serving = known.healthy_leaving(desired);
+    let serving: Vec<String> = serving.iter().map(|key| before.label(key)).collect();
     if serving.is_empty() {
         return;
     }

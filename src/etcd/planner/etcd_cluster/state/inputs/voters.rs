@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use formats::etcd::quorum::Quorum;
+use semver::Version;
 
 use crate::{
     etcd_cluster::{
@@ -118,6 +119,13 @@ impl Voters {
         all.filter(|is_healthy| **is_healthy).count()
     }
 
+    /// How many must be healthy for etcd of this version to add a member.
+    pub(crate) fn needed_to_add(&self, version: Option<&Version>) -> usize {
+        let total = self.total();
+        let needs_all = version.is_some_and(needs_all_voters) || total == 1;
+        if needs_all { total } else { Quorum::of(total + 1).size() }
+    }
+
     /// The voters that belong to no configured node.
     pub(crate) fn others(&self) -> usize {
         self.others.len()
@@ -140,6 +148,12 @@ impl Voters {
         let own = usize::from(self.serves(node));
         Quorum::of(self.total()).spare(self.healthy() - own)
     }
+}
+
+/// Whether a release adds a member only while every voter is connected. 3.5.30 and 3.6.11 relaxed
+/// this to a quorum.
+pub(crate) fn needs_all_voters(version: &Version) -> bool {
+    matches!((version.minor, version.patch), (5, ..30) | (6, ..11))
 }
 
 /// Whether a CA rotation proceeds without the member of a node.

@@ -104,8 +104,11 @@ fn the_linter_rejects_unsafe_removals_and_a_bootstrap() {
         members: 5,
         tolerance: 2,
     };
-    let withdraw =
-        || Step::RemoveMember { node: key("1"), member_id: id(&key("1")), why: Removal::Withdrawn };
+    let withdraw = || Step::RemoveMember {
+        node: key("1"),
+        member_id: Some(id(&key("1"))),
+        why: Removal::Withdrawn,
+    };
     let (mut few_new, mut few_old) = (joined(), joined());
     silence(&mut few_new, "2");
     silence(&mut few_new, "3");
