@@ -52,8 +52,8 @@ pub(crate) enum Disruption {
 }
 
 impl Disruption {
-    /// Whether announcing this disruption permits `needed`. A plan without quorum cannot know the ID
-    /// of a member whose data is lost, so it announces the removal for that node.
+    /// Whether announcing this disruption permits `needed`. A plan without quorum cannot know the
+    /// ID of a member whose data is lost, so it announces the removal for that node.
     fn permits(&self, needed: &Self) -> bool {
         match (self, needed) {
             (Self::RemoveLost { node, member_id: None }, Self::RemoveLost { node: other, .. }) => {

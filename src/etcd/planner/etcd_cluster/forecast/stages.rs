@@ -12,7 +12,8 @@ use crate::{
         phases::{
             draft::Ca,
             guards::detect_split_brain::before_full_restart,
-            members::{join_after_quorum, remove_members::growth},
+            join_after_quorum,
+            members::remove_members::growth,
             plan::{plan_with, stages},
             transitions::{
                 rotate_ca::may_have_unobserved_members,

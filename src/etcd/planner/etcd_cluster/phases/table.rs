@@ -3,6 +3,7 @@
 use crate::etcd_cluster::phases::{
     draft::{Phase, When},
     guards::{check_ports, detect_split_brain, verify_hosts},
+    join_after_quorum,
     members::{
         bootstrap, join_members, move_data, reconnect, remove_members, restart_all, start_members,
         update_peer_urls,
@@ -90,6 +91,7 @@ pub(crate) const PHASES: &[Phase] = &[
     Phase::Steps(When::Existing, start_members::plan),
     Phase::Steps(When::Existing, rolling_restart::learners),
     Phase::Steps(When::Existing, rolling_restart::before_joins),
+    Phase::Steps(When::Existing, join_after_quorum::plan),
     Phase::Steps(When::Existing, join_members::plan),
     Phase::Steps(When::Existing, remove_members::live),
 

@@ -12,10 +12,7 @@ use crate::{
         change::Desired,
         findings::{Findings, Remedy},
         names,
-        phases::{
-            draft::Draft,
-            members::{join_after_quorum, move_leader::move_leader_first},
-        },
+        phases::{draft::Draft, members::move_leader::move_leader_first},
         render::files::files_to_join,
         state::{
             cluster::ClusterState,
@@ -129,10 +126,6 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     needs.sort_by_key(|(need, key, _)| (*need, *key));
     let obstacle = obstacle(state);
     let denied = denied(state).map(|[why, commands]| Obstacle::Denied { why, commands });
-    let nodes: Vec<&NodeKey> = needs.iter().map(|(_, key, _)| *key).collect();
-    if obstacle.is_none() && denied.is_none() && join_after_quorum::is_possible(state, &nodes) {
-        return join_after_quorum::plan(state, &nodes, plan);
-    }
     // etcd adds no member unless the live voters are a quorum of the larger cluster.
     if obstacle.is_none() && matches!(needs.first(), Some((Need::Add, ..))) {
         for (need, key, _) in &mut needs {

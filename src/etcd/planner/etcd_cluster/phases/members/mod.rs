@@ -1,7 +1,6 @@
 //! Phases that start, add, remove, move and reconnect members.
 
 pub(crate) mod bootstrap;
-pub(crate) mod join_after_quorum;
 pub(crate) mod join_members;
 pub(crate) mod move_data;
 pub(crate) mod move_leader;

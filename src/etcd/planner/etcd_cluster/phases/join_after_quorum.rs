@@ -7,9 +7,10 @@
 
 use crate::{
     etcd_cluster::{
+        findings::Remedy,
         phases::{
             draft::Draft,
-            members::join_members::{add, is_empty_without_quorum},
+            members::join_members::{add, is_empty_without_quorum, join_obstacle},
             prepare_hosts,
         },
         state::cluster::ClusterState,
@@ -18,29 +19,36 @@ use crate::{
     name::NodeKey,
 };
 
-/// Whether there is no member list, and earlier steps wait for enough members to admit `nodes`.
-pub(crate) fn is_possible(state: &ClusterState<'_>, nodes: &[&NodeKey]) -> bool {
+pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    if state.members().is_some() || join_obstacle(state).is_some() {
+        return;
+    }
+    let nodes: Vec<&NodeKey> = plan.findings().nodes_with(Remedy::Rejoin).collect();
+    if !awaits_enough_members(state, &nodes) {
+        return;
+    }
+    for key in nodes.iter().filter(|key| is_empty_without_quorum(state, key)) {
+        prepare_hosts::after_quorum(state, key, plan);
+    }
+    plan.extend(removals(state, &nodes));
+    for key in nodes {
+        if let Some(host) = state.host(key) {
+            add(state.desired, key, host, plan);
+        }
+    }
+    plan.retain_findings(|_, remedy| remedy != Remedy::Rejoin);
+}
+
+/// Whether the members that earlier steps wait for are a quorum, and enough to admit `nodes`.
+fn awaits_enough_members(state: &ClusterState<'_>, nodes: &[&NodeKey]) -> bool {
     let awaited = state.recovering().iter().filter(|key| !nodes.contains(key));
     let mut voters = state.voters().clone();
     for key in nodes {
         voters.apply(&removal(key));
     }
     let newest = state.nodes().filter_map(|key| state.version(key)).max();
-    state.members().is_none()
-        && state.quorum().is_met_by(awaited.count())
+    state.quorum().is_met_by(awaited.count())
         && voters.healthy() >= voters.needed_to_add(newest.as_ref())
-}
-
-pub(crate) fn plan(state: &ClusterState<'_>, nodes: &[&NodeKey], plan: &mut Draft<'_>) {
-    for key in nodes.iter().filter(|key| is_empty_without_quorum(state, key)) {
-        prepare_hosts::after_quorum(state, key, plan);
-    }
-    plan.extend(removals(state, nodes));
-    for key in nodes {
-        if let Some(host) = state.host(key) {
-            add(state.desired, key, host, plan);
-        }
-    }
 }
 
 /// The removals that precede the joins of `nodes`. A new node has no member to remove.
@@ -72,14 +80,14 @@ mod tests {
         lose_data(&desired, &mut facts, "2");
         stop(&mut facts, "3");
         without_quorum(&mut facts);
-        expect![[r#"
+        expect![[r"
             start node 3
             wait until nodes 1, 3 are healthy
             remove the member of node 2, whose data is lost
             add node 2 as a learner
             start node 2
             promote node 2 when it has caught up
-        "#]]
+        "]]
         .assert_eq(&planned(&desired, &facts));
     }
 
@@ -90,7 +98,7 @@ mod tests {
         *host_mut(&mut facts, "2") = bare(&desired, &key("2"));
         stop(&mut facts, "3");
         without_quorum(&mut facts);
-        expect![[r#"
+        expect![[r"
             start node 3
             wait until nodes 1, 3 are healthy
             prepare the host of node 2
@@ -104,7 +112,7 @@ mod tests {
             add node 2 as a learner
             start node 2
             promote node 2 when it has caught up
-        "#]]
+        "]]
         .assert_eq(&planned(&desired, &facts));
     }
 
