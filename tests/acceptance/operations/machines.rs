@@ -131,6 +131,22 @@ mod soak {
     }
 
     #[test]
+    fn one_apply_reconnects_the_members_and_replaces_the_one_without_data() -> Outcome {
+        let site = Site::running("emptied")?;
+        let [first, second, third] = [0, 1, 2].map(|index| &site.hosts()[index]);
+        etcdctl(&site, "put key value")?;
+        readdress(&site, [first.address(), spare_address(second), spare_address(third)])?;
+        shell(second, "systemctl stop etcd-demo-2; rm -r /var/lib/etcd/etcd-demo-2/*")?;
+        let applied = site.apply()?;
+        applied.expect_ok();
+        applied.expect_output("remove the member of node 2, whose data is lost");
+        assert_eq!(etcdctl(&site, "endpoint status --cluster")?.lines().count(), 3);
+        assert!(etcdctl(&site, "get key")?.ends_with("value"));
+        site.expect_no_change()?;
+        site.down()
+    }
+
+    #[test]
     fn a_host_is_replaced_while_a_downgrade_is_enabled() -> Outcome {
         let site = Site::prepared("downgrade", vec![HostSpec::new(Release::Bookworm); 4])?
             .with_helper()?;
