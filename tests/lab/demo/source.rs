@@ -57,7 +57,7 @@ impl Source {
                 )
             }
             Self::Build => {
-                "Building the provider. A first run takes about 15 minutes on 2 cores.".to_owned()
+                "Building the provider. A first run takes 5 to 15 minutes on 2 cores.".to_owned()
             }
         }
     }
