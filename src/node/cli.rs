@@ -195,7 +195,10 @@ async fn run(command: Command) -> Result<String, String> {
         Command::Serve { nonce } => {
             server::serve(&nonce).await.map(|()| String::new()).map_err(|error| error.to_string())
         }
-        Command::Backup(Schedule { name, now }) => Box::pin(backup::run(&name, now)).await,
+        Command::Backup(Schedule { name, now }) => {
+            let occasion = if now { backup::Occasion::OnDemand } else { backup::Occasion::Timer };
+            Box::pin(backup::run(&name, occasion)).await
+        }
         Command::Delta(Schedule { name, now }) => Box::pin(backup::save_delta(&name, now)).await,
         Command::Drain(Wait { wait }) => drain::drain(wait).await,
         Command::HoldDrain => Box::pin(drain::hold()).await,

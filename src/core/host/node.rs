@@ -36,9 +36,8 @@ use crate::{
     node_error::{NodeError, NodeErrorKind},
     proto::{
         Failure, InstallHeader, InstallRequest, InstallResponse, ObserveRequest, ObserveResponse,
-        ReadRbacRequest, ReadRbacResponse, ReplayDeltasRequest, ReplayDeltasResponse, ReplayHeader,
-        StageHeader, StageSnapshotRequest, StageSnapshotResponse, install_request::Part,
-        node_client::NodeClient, replay_deltas_request, stage_snapshot_request,
+        ReadRbacRequest, ReadRbacResponse, RestoreResponse, StageHeader, StageSnapshotRequest,
+        install_request::Part, node_client::NodeClient, stage_snapshot_request,
     },
     report::{Question, Reporter},
     session::Session,
@@ -309,7 +308,7 @@ impl Node {
         &self,
         header: StageHeader,
         snapshot: impl AsyncRead + Send + Unpin,
-    ) -> Result<StageSnapshotResponse, NodeError> {
+    ) -> Result<RestoreResponse, NodeError> {
         use stage_snapshot_request::Part;
         let message = |part| StageSnapshotRequest { part: Some(part) };
         let (sender, receiver) = tokio::sync::mpsc::channel(4);
@@ -318,23 +317,6 @@ impl Node {
         });
         let mut client = self.client();
         self.send("StageSnapshot", client.stage_snapshot(ReceiverStream::new(receiver)), feed).await
-    }
-
-    /// Streams deltas to the host, which applies them to a staged snapshot.
-    pub async fn replay_deltas(
-        &self,
-        header: ReplayHeader,
-        deltas: impl AsyncRead + Send + Unpin,
-    ) -> Result<ReplayDeltasResponse, NodeError> {
-        use replay_deltas_request::Part;
-        let message = |part| ReplayDeltasRequest { part: Some(part) };
-        let (sender, receiver) = tokio::sync::mpsc::channel(4);
-        let feed = feed(sender, message(Part::Header(header)), deltas, |chunk| {
-            message(Part::Chunk(chunk.to_vec()))
-        });
-        let mut client = self.client();
-        let call = client.replay_deltas(ReceiverStream::new(receiver));
-        self.send("ReplayDeltas", call, feed).await
     }
 
     /// Waits for the response to a call whose request is still being streamed.

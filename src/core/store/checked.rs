@@ -1,6 +1,6 @@
 //! Verifies streams that end with their own checksum.
 
-use std::io::{self, Cursor, Read, Seek, SeekFrom};
+use std::io::{self, Cursor, Read};
 
 use aws_lc_rs::digest::{Context, SHA256};
 
@@ -59,15 +59,6 @@ impl Checked {
             stream_sha256: hex::encode(stream.finish()),
         })
     }
-}
-
-/// The size of a stream's content, and the checksum that follows it, in hex. Neither is verified.
-pub fn trailer(mut stream: impl Read + Seek) -> io::Result<(u64, String)> {
-    let size = stream.seek(SeekFrom::End(0))?.saturating_sub(TRAILER as u64);
-    stream.seek(SeekFrom::Start(size))?;
-    let mut sha256 = [0; TRAILER];
-    stream.read_exact(&mut sha256)?;
-    Ok((size, hex::encode(sha256)))
 }
 
 /// A reader that appends the checksum, which turns a member's database file into a snapshot.

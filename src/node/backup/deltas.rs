@@ -20,7 +20,7 @@ use super::{
     job,
     origin::source,
     relay, report,
-    run::run as take_snapshot,
+    run::{Occasion, run as take_snapshot},
     spool::{self, Spooled},
     standing::{self, Standing},
 };
@@ -148,12 +148,12 @@ async fn start_chain(
     bucket: &Bucket,
 ) -> Result<Entry, Failed> {
     let started_ms = clock::now_ms();
-    let mut is_forced = false;
+    let mut occasion = Occasion::Timer;
     loop {
         let source = source::find(root, &source::request(job)).await?;
         let mut spool = Vec::new();
         // The backup run also returns an error if only its restore test fails.
-        let mut backup = Box::pin(take_snapshot(job.name.as_str(), is_forced));
+        let mut backup = Box::pin(take_snapshot(job.name.as_str(), occasion));
         let backed_up = tokio::select! {
             result = &mut backup => result,
             stopped = Box::pin(spool::fill(root, job, bucket, &source, &mut spool)) => {
@@ -173,10 +173,12 @@ async fn start_chain(
         if let Err(why) = backed_up {
             return Err(broken_chain_failure(job, &gap, &format!("the snapshot failed: {why}")));
         }
-        if is_forced || job::load_record(root, &job.name).verified_ms >= started_ms {
+        if occasion == Occasion::OnDemand
+            || job::load_record(root, &job.name).verified_ms >= started_ms
+        {
             return Err(broken_chain_failure(job, &gap, "a new snapshot did not help"));
         }
-        is_forced = true;
+        occasion = Occasion::OnDemand;
     }
 }
 

@@ -46,14 +46,19 @@ pub(super) fn load(root: &Root, name: &Name) -> Result<(Job, Secrets), Failed> {
     Ok((job, secrets))
 }
 
-/// The schedules that back up the cluster with this ID to a bucket.
-pub(super) fn with_bucket(root: &Root, cluster_id: &str) -> Result<Vec<(Job, Secrets)>, Failed> {
+/// The schedules that back up the cluster with this ID.
+pub(super) fn of_cluster(root: &Root, cluster_id: &str) -> Result<Vec<(Job, Secrets)>, Failed> {
     let ledger = Ledger::current(root)?;
     let names = ledger.owners.keys().filter_map(|owner| schedule_of(owner));
     let jobs = names.flat_map(|name| load(root, &name));
-    Ok(jobs
-        .filter(|(job, _)| job.cluster_identity().id == cluster_id && job.s3.is_some())
-        .collect())
+    Ok(jobs.filter(|(job, _)| job.cluster_identity().id == cluster_id).collect())
+}
+
+/// Like [`of_cluster`], but only those with a bucket.
+pub(super) fn with_bucket(root: &Root, cluster_id: &str) -> Result<Vec<(Job, Secrets)>, Failed> {
+    let mut jobs = of_cluster(root, cluster_id)?;
+    jobs.retain(|(job, _)| job.s3.is_some());
+    Ok(jobs)
 }
 
 fn load_secrets(root: &Root, path: &str) -> Result<Secrets, Failed> {

@@ -26,12 +26,12 @@ mod uninstall;
 pub(crate) use access::{read_rules, save_all as save_access};
 pub(crate) use deltas::run as save_delta;
 pub(crate) use job::compare_secrets;
-pub(crate) use on_demand::{list, newest_points, run_now};
+pub(crate) use on_demand::{list, newest_points, run_all, run_now};
 pub(crate) use origin::{
     send::{Stream, send},
     snapshot::read,
     source::find,
 };
 pub(crate) use run::once;
-pub(crate) use run::{rehearse, run};
+pub(crate) use run::{Occasion, rehearse, run};
 pub(crate) use uninstall::forget;

@@ -1,4 +1,4 @@
-//! Takes and lists the backups of an installed schedule for the CLI.
+//! Takes and lists the backups of installed schedules for the controller.
 
 use formats::{
     backup::{BucketCopy, Catalogue, ClusterIdentity, RestoreTestResult, talos::emptied_cluster},
@@ -9,16 +9,18 @@ use tokio::runtime::Handle;
 use super::{
     destination::{directory, open, store_failure},
     job,
-    run::run,
+    run::{Occasion, run},
 };
 use crate::{
     clock,
     failure::Failed,
     files::root::Root,
     proto::{
-        ListBackupsRequest, ListBackupsResponse, RecoveryWindow, RunBackupScheduleResponse,
-        StoredBackup, failure::Kind,
+        BackUpClusterRequest, BackUpClusterResponse, ListBackupsRequest, ListBackupsResponse,
+        RecoveryWindow, RunBackupScheduleResponse, ScheduleResult, StoredBackup, failure::Kind,
     },
+    state::ledger::{Ledger, has_extension},
+    system::unit,
 };
 
 fn parse(schedule: &str) -> Result<Name, Failed> {
@@ -27,9 +29,42 @@ fn parse(schedule: &str) -> Result<Name, Failed> {
 
 /// Does what `etcd-node backup NAME --now` does. Blocks.
 pub(crate) fn run_now(root: &Root, schedule: &str) -> Result<RunBackupScheduleResponse, Failed> {
+    run_for(root, schedule, Occasion::OnDemand)
+}
+
+/// Backs up a restored cluster with each of its schedules whose timers are enabled. Blocks.
+pub(crate) fn run_all(
+    root: &Root,
+    request: &BackUpClusterRequest,
+) -> Result<BackUpClusterResponse, Failed> {
+    let ledger = Ledger::current(root)?;
+    let mut response = BackUpClusterResponse::default();
+    for (job, _) in job::of_cluster(root, &request.cluster_id)? {
+        let schedule = job.name.to_string();
+        let units: Vec<String> = ledger.units(&job::owner(&job)).map(str::to_owned).collect();
+        let is_enabled = unit::facts(&units)?.iter().any(|fact| {
+            has_extension(&fact.name, "timer") && unit::file_state(fact).is_enabled_now()
+        });
+        if !is_enabled || request.skipped.contains(&schedule) {
+            continue;
+        }
+        let (location, error) = match run_for(root, &schedule, Occasion::AfterRestore) {
+            Ok(taken) => (taken.location, String::new()),
+            Err(failed) => (String::new(), failed.to_string()),
+        };
+        response.results.push(ScheduleResult { schedule, location, error });
+    }
+    Ok(response)
+}
+
+fn run_for(
+    root: &Root,
+    schedule: &str,
+    occasion: Occasion,
+) -> Result<RunBackupScheduleResponse, Failed> {
     let name = parse(schedule)?;
     let started_ms = clock::now_ms();
-    let result = Handle::current().block_on(Box::pin(run(schedule, true)));
+    let result = Handle::current().block_on(Box::pin(run(schedule, occasion)));
     let mut record = job::load_record(root, &name);
     if record.failures > 0 || record.verified_ms < started_ms {
         let why = result.map_or_else(

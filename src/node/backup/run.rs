@@ -33,9 +33,20 @@ use crate::{
 /// The lowest expected throughput to a store.
 const MIN_BYTES_PER_SECOND: u64 = 2 << 20;
 
-/// Takes a backup for the schedule `name` if this host is elected, or unconditionally if
-/// `is_forced`.
-pub(crate) async fn run(name: &str, is_forced: bool) -> Result<String, String> {
+/// Why a schedule runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Occasion {
+    /// Only the elected host takes the backup.
+    Timer,
+    OnDemand,
+    /// Nothing is pruned, so the backups of the discarded data stay. No restore test delays the
+    /// apply.
+    AfterRestore,
+}
+
+/// Takes a backup for the schedule `name`.
+pub(crate) async fn run(name: &str, occasion: Occasion) -> Result<String, String> {
+    let is_forced = occasion != Occasion::Timer;
     let name = Name::parse(name).map_err(|error| error.to_string())?;
     let root = Root::host();
     let (job, secrets) = job::load(&root, &name).map_err(|failed| failed.with_hint())?;
@@ -58,7 +69,7 @@ pub(crate) async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     };
     let result = match unconfirmed {
         Ok(unconfirmed) => {
-            Box::pin(back_up_and_prune(&root, &job, &secrets, is_forced, unconfirmed)).await
+            Box::pin(back_up_and_prune(&root, &job, &secrets, occasion, unconfirmed)).await
         }
         Err(failed) => Err(failed),
     };
@@ -88,6 +99,9 @@ pub(crate) async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     if result.is_err() {
         return Err(text);
     }
+    if occasion == Occasion::AfterRestore {
+        return Ok(format!("{text}\n"));
+    }
     match rehearse_if_due(&root, &job, &secrets, is_changed).await {
         Some(Ok(rehearsed)) => Ok(format!("{text}\n{rehearsed}\n")),
         Some(Err(why)) => Err(why),
@@ -101,7 +115,7 @@ async fn back_up_and_prune(
     root: &Root,
     job: &Job,
     secrets: &Secrets,
-    is_forced: bool,
+    occasion: Occasion,
     unconfirmed: Option<String>,
 ) -> Result<CompletedBackup, Failed> {
     let talos = match &job.talos {
@@ -112,7 +126,8 @@ async fn back_up_and_prune(
         // Without the bucket's histories, only a local copy is safe.
         Err(failed) if job.s3.is_some() && job.directory.is_some() => {
             let local = Job { s3: None, ..job.clone() };
-            let copy = Box::pin(back_up_and_prune(root, &local, secrets, true, None)).await;
+            let copy =
+                Box::pin(back_up_and_prune(root, &local, secrets, Occasion::OnDemand, None)).await;
             return Err(with_local_copy(failed, copy.ok().map(|done| done.place).as_deref()));
         }
         found => found?,
@@ -120,13 +135,17 @@ async fn back_up_and_prune(
     let history = talos.as_ref().map_or(&job.cluster_id, |source| &source.selection.history);
     let job = &Job { cluster_id: history.clone(), ..job.clone() };
     // Prune first, because the backup may need the space.
-    let prune_warning = prune::directory(root, job);
+    let prunes = occasion != Occasion::AfterRestore;
+    let prune_warning = if prunes { prune::directory(root, job) } else { None };
+    let is_forced = occasion != Occasion::Timer;
     let mut done = Box::pin(attempt(root, job, secrets, is_forced, talos)).await?;
     if let Err(failed) = Box::pin(access::save(root, job, secrets)).await {
         let text = format!("The users, roles and revocations were not saved: {failed}.");
         done.warnings.push((Part::Users, text));
     }
-    let of_bucket = if job.cleans_bucket
+    let of_bucket = if !prunes {
+        None
+    } else if job.cleans_bucket
         && let Some(why) = unconfirmed
     {
         Some(format!("Expired backups were not deleted: {why}."))

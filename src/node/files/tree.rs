@@ -3,6 +3,8 @@
 //!
 //! All operations use open file descriptors. Paths are used only in messages.
 
+mod files;
+
 use std::{
     ffi::{OsStr, OsString},
     fs::{File, Permissions},

@@ -286,14 +286,6 @@ pub mod node_server {
             tonic::Response<::messages::ReadCopiesResponse>,
             tonic::Status,
         >;
-        /// Copies the data of a stopped member to `deleted`, unless a copy with this label exists.
-        async fn copy_data(
-            &self,
-            request: tonic::Request<::messages::CopyDataRequest>,
-        ) -> std::result::Result<
-            tonic::Response<::messages::CopyDataResponse>,
-            tonic::Status,
-        >;
         /// Takes over a member that another tool manages. Completed steps are skipped.
         async fn take_over(
             &self,
@@ -389,15 +381,24 @@ pub mod node_server {
             &self,
             request: tonic::Request<::messages::KeepSnapshotRequest>,
         ) -> std::result::Result<
-            tonic::Response<::messages::StageSnapshotResponse>,
+            tonic::Response<::messages::KeepSnapshotResponse>,
             tonic::Status,
         >;
-        /// Receives a snapshot and verifies it. The first message is the header; the rest are chunks.
+        /// Takes a backup with each enabled schedule of a cluster, and prunes nothing.
+        async fn back_up_cluster(
+            &self,
+            request: tonic::Request<::messages::BackUpClusterRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::BackUpClusterResponse>,
+            tonic::Status,
+        >;
+        /// Receives the snapshot of a restore, in place of anything that was staged before. The first
+        /// message is the header; the rest are chunks.
         async fn stage_snapshot(
             &self,
             request: tonic::Request<tonic::Streaming<::messages::StageSnapshotRequest>>,
         ) -> std::result::Result<
-            tonic::Response<::messages::StageSnapshotResponse>,
+            tonic::Response<::messages::RestoreResponse>,
             tonic::Status,
         >;
         /// Like StageSnapshot, but downloads and decrypts a backup. Fails with DOWNLOAD_FAILED if the caller
@@ -406,25 +407,65 @@ pub mod node_server {
             &self,
             request: tonic::Request<::messages::DownloadSnapshotRequest>,
         ) -> std::result::Result<
-            tonic::Response<::messages::StageSnapshotResponse>,
+            tonic::Response<::messages::RestoreResponse>,
             tonic::Status,
         >;
-        /// Applies deltas to a staged snapshot, and verifies the result. The first message is the header;
-        /// the rest are chunks of the decrypted deltas, in order. A failure removes the snapshot.
+        /// Like StageSnapshot, but copies the local member's database, and applies its log to the copy.
+        async fn stage_member(
+            &self,
+            request: tonic::Request<::messages::StageMemberRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::RestoreResponse>,
+            tonic::Status,
+        >;
+        /// Server streaming response type for the ReplayDeltas method.
+        type ReplayDeltasStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<
+                    ::messages::ReplayDeltasResponse,
+                    tonic::Status,
+                >,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Applies deltas to the staged database. The first message is the header; the rest are the
+        /// deltas, in order. After a failure, the snapshot must be staged again.
         async fn replay_deltas(
             &self,
             request: tonic::Request<tonic::Streaming<::messages::ReplayDeltasRequest>>,
         ) -> std::result::Result<
-            tonic::Response<::messages::ReplayDeltasResponse>,
+            tonic::Response<Self::ReplayDeltasStream>,
             tonic::Status,
         >;
-        /// Creates a member's data directory from a staged snapshot. The member must have no data, and its
-        /// unit must be stopped.
-        async fn restore_data(
+        /// Verifies the staged database, merges the users and roles, and drops leases.
+        async fn prepare_database(
             &self,
-            request: tonic::Request<::messages::RestoreDataRequest>,
+            request: tonic::Request<::messages::PrepareDatabaseRequest>,
         ) -> std::result::Result<
-            tonic::Response<::messages::RestoreDataResponse>,
+            tonic::Response<::messages::PrepareDatabaseResponse>,
+            tonic::Status,
+        >;
+        /// Turns the prepared database into a member's data, and syncs it. The member may be running.
+        async fn build_data(
+            &self,
+            request: tonic::Request<::messages::BuildDataRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::RestoreResponse>,
+            tonic::Status,
+        >;
+        /// Moves the built data into place. The member must have no data, and its unit must be stopped.
+        async fn install_data(
+            &self,
+            request: tonic::Request<::messages::InstallDataRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::InstallDataResponse>,
+            tonic::Status,
+        >;
+        /// Deletes whatever is staged.
+        async fn discard_staged(
+            &self,
+            request: tonic::Request<::messages::Staging>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::RestoreResponse>,
             tonic::Status,
         >;
         /// Finds the container engine that builds would use. Read-only. Fails with ENGINE_UNAVAILABLE and
@@ -2033,51 +2074,6 @@ pub mod node_server {
                     };
                     Box::pin(fut)
                 }
-                "/etcd_node.v1.Node/CopyData" => {
-                    #[allow(non_camel_case_types)]
-                    struct CopyDataSvc<T: Node>(pub Arc<T>);
-                    impl<
-                        T: Node,
-                    > tonic::server::UnaryService<::messages::CopyDataRequest>
-                    for CopyDataSvc<T> {
-                        type Response = ::messages::CopyDataResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<::messages::CopyDataRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Node>::copy_data(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = CopyDataSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
                 "/etcd_node.v1.Node/TakeOver" => {
                     #[allow(non_camel_case_types)]
                     struct TakeOverSvc<T: Node>(pub Arc<T>);
@@ -2535,7 +2531,7 @@ pub mod node_server {
                         T: Node,
                     > tonic::server::UnaryService<::messages::KeepSnapshotRequest>
                     for KeepSnapshotSvc<T> {
-                        type Response = ::messages::StageSnapshotResponse;
+                        type Response = ::messages::KeepSnapshotResponse;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
                             tonic::Status,
@@ -2573,6 +2569,51 @@ pub mod node_server {
                     };
                     Box::pin(fut)
                 }
+                "/etcd_node.v1.Node/BackUpCluster" => {
+                    #[allow(non_camel_case_types)]
+                    struct BackUpClusterSvc<T: Node>(pub Arc<T>);
+                    impl<
+                        T: Node,
+                    > tonic::server::UnaryService<::messages::BackUpClusterRequest>
+                    for BackUpClusterSvc<T> {
+                        type Response = ::messages::BackUpClusterResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<::messages::BackUpClusterRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::back_up_cluster(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = BackUpClusterSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
                 "/etcd_node.v1.Node/StageSnapshot" => {
                     #[allow(non_camel_case_types)]
                     struct StageSnapshotSvc<T: Node>(pub Arc<T>);
@@ -2581,7 +2622,7 @@ pub mod node_server {
                     > tonic::server::ClientStreamingService<
                         ::messages::StageSnapshotRequest,
                     > for StageSnapshotSvc<T> {
-                        type Response = ::messages::StageSnapshotResponse;
+                        type Response = ::messages::RestoreResponse;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
                             tonic::Status,
@@ -2628,7 +2669,7 @@ pub mod node_server {
                         T: Node,
                     > tonic::server::UnaryService<::messages::DownloadSnapshotRequest>
                     for DownloadSnapshotSvc<T> {
-                        type Response = ::messages::StageSnapshotResponse;
+                        type Response = ::messages::RestoreResponse;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
                             tonic::Status,
@@ -2666,17 +2707,62 @@ pub mod node_server {
                     };
                     Box::pin(fut)
                 }
+                "/etcd_node.v1.Node/StageMember" => {
+                    #[allow(non_camel_case_types)]
+                    struct StageMemberSvc<T: Node>(pub Arc<T>);
+                    impl<
+                        T: Node,
+                    > tonic::server::UnaryService<::messages::StageMemberRequest>
+                    for StageMemberSvc<T> {
+                        type Response = ::messages::RestoreResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<::messages::StageMemberRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::stage_member(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = StageMemberSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
                 "/etcd_node.v1.Node/ReplayDeltas" => {
                     #[allow(non_camel_case_types)]
                     struct ReplayDeltasSvc<T: Node>(pub Arc<T>);
                     impl<
                         T: Node,
-                    > tonic::server::ClientStreamingService<
-                        ::messages::ReplayDeltasRequest,
-                    > for ReplayDeltasSvc<T> {
+                    > tonic::server::StreamingService<::messages::ReplayDeltasRequest>
+                    for ReplayDeltasSvc<T> {
                         type Response = ::messages::ReplayDeltasResponse;
+                        type ResponseStream = T::ReplayDeltasStream;
                         type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
+                            tonic::Response<Self::ResponseStream>,
                             tonic::Status,
                         >;
                         fn call(
@@ -2709,30 +2795,30 @@ pub mod node_server {
                                 max_decoding_message_size,
                                 max_encoding_message_size,
                             );
-                        let res = grpc.client_streaming(method, req).await;
+                        let res = grpc.streaming(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                "/etcd_node.v1.Node/RestoreData" => {
+                "/etcd_node.v1.Node/PrepareDatabase" => {
                     #[allow(non_camel_case_types)]
-                    struct RestoreDataSvc<T: Node>(pub Arc<T>);
+                    struct PrepareDatabaseSvc<T: Node>(pub Arc<T>);
                     impl<
                         T: Node,
-                    > tonic::server::UnaryService<::messages::RestoreDataRequest>
-                    for RestoreDataSvc<T> {
-                        type Response = ::messages::RestoreDataResponse;
+                    > tonic::server::UnaryService<::messages::PrepareDatabaseRequest>
+                    for PrepareDatabaseSvc<T> {
+                        type Response = ::messages::PrepareDatabaseResponse;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
                             tonic::Status,
                         >;
                         fn call(
                             &mut self,
-                            request: tonic::Request<::messages::RestoreDataRequest>,
+                            request: tonic::Request<::messages::PrepareDatabaseRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {
-                                <T as Node>::restore_data(&inner, request).await
+                                <T as Node>::prepare_database(&inner, request).await
                             };
                             Box::pin(fut)
                         }
@@ -2743,7 +2829,140 @@ pub mod node_server {
                     let max_encoding_message_size = self.max_encoding_message_size;
                     let inner = self.inner.clone();
                     let fut = async move {
-                        let method = RestoreDataSvc(inner);
+                        let method = PrepareDatabaseSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/etcd_node.v1.Node/BuildData" => {
+                    #[allow(non_camel_case_types)]
+                    struct BuildDataSvc<T: Node>(pub Arc<T>);
+                    impl<
+                        T: Node,
+                    > tonic::server::UnaryService<::messages::BuildDataRequest>
+                    for BuildDataSvc<T> {
+                        type Response = ::messages::RestoreResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<::messages::BuildDataRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::build_data(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = BuildDataSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/etcd_node.v1.Node/InstallData" => {
+                    #[allow(non_camel_case_types)]
+                    struct InstallDataSvc<T: Node>(pub Arc<T>);
+                    impl<
+                        T: Node,
+                    > tonic::server::UnaryService<::messages::InstallDataRequest>
+                    for InstallDataSvc<T> {
+                        type Response = ::messages::InstallDataResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<::messages::InstallDataRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::install_data(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = InstallDataSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/etcd_node.v1.Node/DiscardStaged" => {
+                    #[allow(non_camel_case_types)]
+                    struct DiscardStagedSvc<T: Node>(pub Arc<T>);
+                    impl<T: Node> tonic::server::UnaryService<::messages::Staging>
+                    for DiscardStagedSvc<T> {
+                        type Response = ::messages::RestoreResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<::messages::Staging>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::discard_staged(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DiscardStagedSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -160,7 +160,7 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
     if fact.linearizable {
         fact.position = client.status().await.ok().and_then(|second| position(&status, &second));
     }
-    if fact.linearizable && has_alarm(fact, &Alarm::Corrupt) {
+    if fact.linearizable && (query.hash_revision.is_some() || has_alarm(fact, &Alarm::Corrupt)) {
         fact.data_hash = data_hash(root, query).await;
     }
     // Joining a 3.4 cluster depends on whether authentication is enabled, which a 3.4 member
@@ -193,8 +193,12 @@ fn position(first: &StatusResponse, second: &StatusResponse) -> Option<LogPositi
 async fn data_hash(root: &Root, query: &EtcdQuery) -> Option<String> {
     let long_query = EtcdQuery { timeout_ms: HASH_TIMEOUT_MS, ..query.clone() };
     let mut client = connect(root, &long_query).await.ok()?;
-    let hashed = client.hash_kv(0).await.ok()?;
-    Some(format!("{}/{}/{}", hashed.header()?.revision(), hashed.compact_version(), hashed.hash()))
+    let hashed = client.hash_kv(query.hash_revision()).await.ok()?;
+    let revision = match query.hash_revision() {
+        0 => hashed.header()?.revision(),
+        requested => requested,
+    };
+    Some(format!("{revision}/{}/{}", hashed.compact_version(), hashed.hash()))
 }
 
 pub(crate) fn member(member: &etcd_client::Member) -> EtcdMember {

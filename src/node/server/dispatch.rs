@@ -4,15 +4,13 @@ use tonic::{Request, Response, Streaming};
 
 use super::{
     call::{Call, panicked},
-    image, locks,
+    image, locks, restore,
     service::{Answer, Service},
     upload,
 };
 use crate::{
     backup, ensure,
-    etcd::{
-        copies, download, keys, maintenance, membership, rbac, restore, restore_data, v2_store,
-    },
+    etcd::{copies, keep_snapshot, keys, maintenance, membership, rbac, v2_store},
     failure::Failed,
     imager, install, observe,
     pki::{ca, certificate},
@@ -395,16 +393,6 @@ impl Node for Service {
         Ok(Response::new(Box::pin(copies::read(&self.root, request.get_ref())).await?))
     }
 
-    async fn copy_data(
-        &self,
-        request: Request<wire::CopyDataRequest>,
-    ) -> Answer<wire::CopyDataResponse> {
-        let call = Call::new("CopyData", &request);
-        let request = request.into_inner();
-        let call = call.of(&request.owner, &request.path);
-        self.change(call, move |root, _| copies::create(root, &request)).await
-    }
-
     async fn take_over(
         &self,
         request: Request<wire::TakeOverRequest>,
@@ -452,7 +440,7 @@ impl Node for Service {
         let call = call.of("", &request.cluster);
         let result = match request.data_path.as_str() {
             "" => backup::send(self.root.clone(), &request).await,
-            data_path => copies::send(&self.root, data_path),
+            data_path => tokio::task::block_in_place(|| copies::send(&self.root, data_path)),
         };
         // A snapshot contains all of the cluster's data, so log who read it.
         call.log(&self.root, &result);
@@ -514,55 +502,81 @@ impl Node for Service {
     async fn keep_snapshot(
         &self,
         request: Request<wire::KeepSnapshotRequest>,
-    ) -> Answer<wire::StageSnapshotResponse> {
+    ) -> Answer<wire::KeepSnapshotResponse> {
         let call = Call::new("KeepSnapshot", &request);
         let request = request.into_inner();
-        let header = request.header.clone().unwrap_or_default();
-        let call = call.of(&header.owner, &header.path);
+        let call = call.of(&request.owner, &request.path);
         self.change_async(call, |root, operator| async move {
-            restore::keep(&root, request, operator).await
+            keep_snapshot::keep(&root, request, operator).await
         })
         .await
+    }
+
+    async fn back_up_cluster(
+        &self,
+        request: Request<wire::BackUpClusterRequest>,
+    ) -> Answer<wire::BackUpClusterResponse> {
+        let call = Call::new("BackUpCluster", &request);
+        let request = request.into_inner();
+        self.change(call, move |root, _| backup::run_all(root, &request)).await
     }
 
     async fn stage_snapshot(
         &self,
         request: Request<Streaming<wire::StageSnapshotRequest>>,
-    ) -> Answer<wire::StageSnapshotResponse> {
-        upload::stage_snapshot(self, request).await
-    }
-
-    async fn replay_deltas(
-        &self,
-        request: Request<Streaming<wire::ReplayDeltasRequest>>,
-    ) -> Answer<wire::ReplayDeltasResponse> {
-        upload::replay_deltas(self, request).await
+    ) -> Answer<wire::RestoreResponse> {
+        restore::stage_snapshot(self, request).await
     }
 
     async fn download_snapshot(
         &self,
         request: Request<wire::DownloadSnapshotRequest>,
-    ) -> Answer<wire::StageSnapshotResponse> {
-        let call = Call::new("DownloadSnapshot", &request);
-        let request = request.into_inner();
-        let header = request.header.clone().unwrap_or_default();
-        let call = call.of(&header.owner, &header.path);
-        let (chunks, feeding) = download::start(request).await?;
-        let staging = self
-            .change(call, move |root, operator| restore::stage(root, &header, chunks, operator));
-        let (fed, staged) = tokio::join!(feeding, staging);
-        fed?;
-        staged
+    ) -> Answer<wire::RestoreResponse> {
+        restore::download_snapshot(self, request).await
     }
 
-    async fn restore_data(
+    async fn stage_member(
         &self,
-        request: Request<wire::RestoreDataRequest>,
-    ) -> Answer<wire::RestoreDataResponse> {
-        let call = Call::new("RestoreData", &request);
-        let request = request.into_inner();
-        let call = call.of(&request.owner, &request.path);
-        self.change(call, move |root, _| restore_data::restore(root, &request)).await
+        request: Request<wire::StageMemberRequest>,
+    ) -> Answer<wire::RestoreResponse> {
+        restore::stage_member(self, request).await
+    }
+
+    type ReplayDeltasStream = restore::Replies;
+
+    async fn replay_deltas(
+        &self,
+        request: Request<Streaming<wire::ReplayDeltasRequest>>,
+    ) -> Answer<Self::ReplayDeltasStream> {
+        restore::replay_deltas(self, request).await
+    }
+
+    async fn prepare_database(
+        &self,
+        request: Request<wire::PrepareDatabaseRequest>,
+    ) -> Answer<wire::PrepareDatabaseResponse> {
+        restore::prepare_database(self, request).await
+    }
+
+    async fn build_data(
+        &self,
+        request: Request<wire::BuildDataRequest>,
+    ) -> Answer<wire::RestoreResponse> {
+        restore::build_data(self, request).await
+    }
+
+    async fn install_data(
+        &self,
+        request: Request<wire::InstallDataRequest>,
+    ) -> Answer<wire::InstallDataResponse> {
+        restore::install_data(self, request).await
+    }
+
+    async fn discard_staged(
+        &self,
+        request: Request<wire::Staging>,
+    ) -> Answer<wire::RestoreResponse> {
+        restore::discard_staged(self, request).await
     }
 
     async fn probe_engine(

@@ -5,6 +5,7 @@ mod dispatch;
 mod image;
 mod in_flight;
 mod locks;
+mod restore;
 mod serve;
 mod service;
 mod stdio;

@@ -45,6 +45,19 @@ impl Service {
         call: Call,
         work: impl FnOnce(&Root, &str) -> Result<T, Failed> + Send + 'static,
     ) -> Answer<T> {
+        Ok(Response::new(self.start_change(call, work).await?))
+    }
+
+    /// Like [`Self::change`], for a call that responds before its work ends.
+    pub(super) fn start_change<T, W>(
+        &self,
+        call: Call,
+        work: W,
+    ) -> impl Future<Output = Result<T, Failed>> + use<T, W>
+    where
+        T: Summary + Send + 'static,
+        W: FnOnce(&Root, &str) -> Result<T, Failed> + Send + 'static,
+    {
         let root = self.root.clone();
         let guard = self.in_flight.begin(&call.owner);
         let name = call.name;
@@ -54,7 +67,7 @@ impl Service {
             call.log(&root, &result);
             result
         });
-        Ok(Response::new(task.await.map_err(|error| panicked(name, error))??))
+        async move { task.await.map_err(|error| panicked(name, error))? }
     }
 
     /// Like [`Self::change`], for calls that may add or replace a certificate. Its expiry must have

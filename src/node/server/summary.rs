@@ -4,13 +4,14 @@ use crate::{
     backup,
     imager::Built,
     proto::{
-        AddLearnerResponse, BackUpResponse, ClearJournalResponse, CompactResponse,
-        ControlUnitResponse, CopyDataResponse, CreateCertificateRequestResponse, EnsureResponse,
+        AddLearnerResponse, BackUpClusterResponse, BackUpResponse, ClearJournalResponse,
+        CompactResponse, ControlUnitResponse, CreateCertificateRequestResponse, EnsureResponse,
         EnterConsumerResponse, ForgetConsumerResponse, InitialiseCaResponse,
-        InstallCertificateResponse, InstallResponse, MemberResponse, Outcome, PlaceCaResponse,
-        PutKeysResponse, RemoveResponse, ReplayDeltasResponse, RestoreDataResponse,
-        RunBackupScheduleResponse, SealCaResponse, SealTokenKeyResponse, SetDataAsideResponse,
-        SignResponse, StageSnapshotResponse, TakeOverResponse, WriteJournalResponse,
+        InstallCertificateResponse, InstallDataResponse, InstallResponse, KeepSnapshotResponse,
+        MemberResponse, Outcome, PlaceCaResponse, PrepareDatabaseResponse, PutKeysResponse,
+        RemoveResponse, RestoreResponse, RunBackupScheduleResponse, SealCaResponse,
+        SealTokenKeyResponse, SetDataAsideResponse, SignResponse, TakeOverResponse,
+        WriteJournalResponse,
     },
 };
 
@@ -40,22 +41,31 @@ macro_rules! by_outcome {
 by_outcome!(
     InstallResponse,
     ControlUnitResponse,
-    CopyDataResponse,
     InstallCertificateResponse,
     InitialiseCaResponse,
     EnterConsumerResponse,
     ForgetConsumerResponse,
     ClearJournalResponse,
     MemberResponse,
-    StageSnapshotResponse,
-    RestoreDataResponse,
+    KeepSnapshotResponse,
+    RestoreResponse,
+    InstallDataResponse,
     PlaceCaResponse,
     TakeOverResponse,
 );
 
-impl Summary for ReplayDeltasResponse {
+impl Summary for PrepareDatabaseResponse {
     fn summary(&self) -> Option<String> {
-        Some("replayed".to_owned())
+        let Self { revision, dropped_leases, .. } = self;
+        Some(format!("verified revision {revision}, and dropped {dropped_leases} leases"))
+    }
+}
+
+impl Summary for BackUpClusterResponse {
+    fn summary(&self) -> Option<String> {
+        let locations = self.results.iter().map(|result| result.location.as_str());
+        let locations: Vec<&str> = locations.filter(|location| !location.is_empty()).collect();
+        (!locations.is_empty()).then(|| format!("wrote {}", locations.join(", ")))
     }
 }
 

@@ -7,11 +7,7 @@ use super::{
     call::Call,
     service::{Answer, Service},
 };
-use crate::{
-    etcd::{download, replay, restore},
-    failure::Failed,
-    install, proto as wire,
-};
+use crate::{failure::Failed, install, proto as wire};
 
 pub(super) async fn install(
     service: &Service,
@@ -36,60 +32,12 @@ pub(super) async fn install(
     .await
 }
 
-pub(super) async fn stage_snapshot(
-    service: &Service,
-    request: Request<Streaming<wire::StageSnapshotRequest>>,
-) -> Answer<wire::StageSnapshotResponse> {
-    use wire::stage_snapshot_request::Part;
-    let call = Call::new("StageSnapshot", &request);
-    let mut stream = request.into_inner();
-    let Some(Part::Header(header)) = stream.message().await?.and_then(|first| first.part) else {
-        return Err(missing_header(&call).into());
-    };
-    let call = call.of(&header.owner, &header.path);
-    let chunk = |message: wire::StageSnapshotRequest| match message.part {
-        Some(Part::Chunk(chunk)) => Some(chunk),
-        _ => None,
-    };
-    with_chunks(stream, chunk, |chunks| {
-        service.change(call, move |root, operator| restore::stage(root, &header, chunks, operator))
-    })
-    .await
-}
-
-pub(super) async fn replay_deltas(
-    service: &Service,
-    request: Request<Streaming<wire::ReplayDeltasRequest>>,
-) -> Answer<wire::ReplayDeltasResponse> {
-    use wire::replay_deltas_request::Part;
-    let call = Call::new("ReplayDeltas", &request);
-    let mut stream = request.into_inner();
-    let Some(Part::Header(header)) = stream.message().await?.and_then(|first| first.part) else {
-        return Err(missing_header(&call).into());
-    };
-    let staged = header.staged.clone().unwrap_or_default();
-    let call = call.of(&staged.owner, &staged.path);
-    let downloads = header.downloads.clone();
-    let work = |chunks| service.change(call, move |root, _| replay::replay(root, header, chunks));
-    if !downloads.is_empty() {
-        let (sender, chunks) = install::channel();
-        let (fed, replayed) = tokio::join!(download::concatenate(downloads, sender), work(chunks));
-        fed?;
-        return replayed;
-    }
-    let chunk = |message: wire::ReplayDeltasRequest| match message.part {
-        Some(Part::Chunk(chunk)) => Some(chunk.into()),
-        _ => None,
-    };
-    with_chunks(stream, chunk, work).await
-}
-
-fn missing_header(call: &Call) -> Failed {
+pub(super) fn missing_header(call: &Call) -> Failed {
     Failed::invalid(call.name, "the stream does not start with a header")
 }
 
 /// Runs `work` on the remaining chunks of `stream`, and stops reading the stream when it returns.
-async fn with_chunks<M: Send + 'static, F: Future>(
+pub(super) async fn with_chunks<M: Send + 'static, F: Future>(
     stream: Streaming<M>,
     chunk: impl Fn(M) -> Option<Bytes> + Send + Sync + 'static,
     work: impl FnOnce(install::Chunks) -> F,

@@ -1,22 +1,31 @@
 //! Runs system commands without a shell, with a clean environment and a timeout.
 
 use std::{
+    fs::File,
     io,
-    process::{Output, Stdio},
+    os::unix::process::CommandExt as _,
+    process::{Child, Command, Output, Stdio},
     time::Duration,
 };
 
 use tokio::{
     io::{AsyncRead, AsyncReadExt},
-    process::Command,
     runtime::Handle,
     time::timeout,
 };
 
-use crate::{failure::Failed, files::ownership::Ids, proto::failure::Kind};
+use crate::{
+    failure::Failed,
+    files::{ownership::Ids, tree::Tree},
+    proto::failure::Kind,
+};
 
 /// A fixed search path, regardless of what sudo sets.
 pub(crate) const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
+/// The directory of [`run_in`]. It is passed as standard input, so the command's user needs no
+/// access to its ancestors.
+pub(crate) const WORKING_DIRECTORY: &str = "/proc/self/fd/0";
 
 /// For commands that only query or update a table.
 const DEFAULT_TIMEOUT: Duration = Duration::from_mins(1);
@@ -36,7 +45,7 @@ pub(crate) fn run_as(
     arguments: &[&str],
     limit: Duration,
 ) -> Result<String, Failed> {
-    spawn(program, arguments, &[], limit, Some(ids))
+    finish(command(program, arguments, Some(ids)), limit)
 }
 
 /// Like [`run`], with extra environment variables and a custom timeout, after which the command is
@@ -47,32 +56,80 @@ pub(crate) fn run_with(
     environment: &[(&str, &str)],
     limit: Duration,
 ) -> Result<String, Failed> {
-    spawn(program, arguments, environment, limit, None)
+    let mut command = command(program, arguments, None);
+    command.envs(environment.iter().copied());
+    finish(command, limit)
 }
 
-fn spawn(
+/// Like [`run_as`], in a directory that the command reaches as [`WORKING_DIRECTORY`].
+pub(crate) fn run_in(
+    directory: &Tree,
+    ids: Ids,
     program: &str,
     arguments: &[&str],
-    environment: &[(&str, &str)],
     limit: Duration,
-    ids: Option<Ids>,
 ) -> Result<String, Failed> {
-    let failed = |message: String| Failed::new(Kind::CommandFailed, program, message);
+    finish(command_in(directory, ids, program, arguments)?, limit)
+}
+
+/// Like [`run_in`], but returns at once. The command's standard error goes to `log`.
+pub(crate) fn start_in(
+    directory: &Tree,
+    ids: Ids,
+    program: &str,
+    arguments: &[&str],
+    log: File,
+) -> Result<Child, Failed> {
+    let mut command = command_in(directory, ids, program, arguments)?;
+    command.stdout(Stdio::null()).stderr(log).spawn().map_err(|error| not_started(program, &error))
+}
+
+#[expect(
+    clippy::disallowed_methods,
+    reason = "`finish` waits on the runtime, and `start_in` has its own thread"
+)]
+fn command(program: &str, arguments: &[&str], ids: Option<Ids>) -> Command {
+    let mut command = Command::new(program);
+    if let Some(ids) = ids {
+        command.uid(ids.uid).gid(ids.gid);
+    }
+    command
+        .args(arguments)
+        .env_clear()
+        .env("PATH", PATH)
+        // Timestamps in the output are parsed.
+        .env("TZ", "UTC")
+        .env("LC_ALL", "C")
+        .current_dir("/")
+        .stdin(Stdio::null());
+    command
+}
+
+fn command_in(
+    directory: &Tree,
+    ids: Ids,
+    program: &str,
+    arguments: &[&str],
+) -> Result<Command, Failed> {
+    let mut command = command(program, arguments, Some(ids));
+    let input = directory.to_stdio().map_err(|error| not_started(program, &error))?;
+    command.stdin(input).current_dir(WORKING_DIRECTORY);
+    Ok(command)
+}
+
+fn not_started(program: &str, error: &io::Error) -> Failed {
+    let is_denied = error.kind() == io::ErrorKind::PermissionDenied;
+    let is_ours = program.starts_with("/opt/");
+    let hint = if is_denied && is_ours { fapolicyd_hint() } else { "" };
+    Failed::new(Kind::CommandFailed, program, format!("starting {program} failed: {error}{hint}"))
+}
+
+fn finish(command: Command, limit: Duration) -> Result<String, Failed> {
+    let program = command.get_program().to_string_lossy().into_owned();
+    let arguments: Vec<_> = command.get_args().map(|word| word.to_string_lossy()).collect();
+    let command_line = format!("{program} {}", arguments.join(" "));
     let work = async {
-        let mut command = Command::new(program);
-        if let Some(ids) = ids {
-            command.uid(ids.uid).gid(ids.gid);
-        }
-        let mut child = command
-            .args(arguments)
-            .env_clear()
-            .env("PATH", PATH)
-            // Timestamps in the output are parsed.
-            .env("TZ", "UTC")
-            .env("LC_ALL", "C")
-            .envs(environment.iter().copied())
-            .current_dir("/")
-            .stdin(Stdio::null())
+        let mut child = tokio::process::Command::from(command)
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .kill_on_drop(true)
@@ -84,27 +141,18 @@ fn spawn(
         io::Result::Ok(Output { status, stdout, stderr })
     };
     let work = async { timeout(limit, work).await };
-    let command_line = || format!("{program} {}", arguments.join(" "));
     let output = Handle::current()
         .block_on(work)
         .map_err(|_| {
-            let seconds = limit.as_secs();
-            Failed::new(
-                Kind::Deadline,
-                program,
-                format!("{} timed out after {seconds} s", command_line()),
-            )
+            let message = format!("{command_line} timed out after {} s", limit.as_secs());
+            Failed::new(Kind::Deadline, &program, message)
         })?
-        .map_err(|error| {
-            let is_denied = error.kind() == io::ErrorKind::PermissionDenied;
-            let is_ours = program.starts_with("/opt/");
-            let hint = if is_denied && is_ours { fapolicyd_hint() } else { "" };
-            failed(format!("starting {program} failed: {error}{hint}"))
-        })?;
+        .map_err(|error| not_started(&program, &error))?;
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
-    Err(failed(format!("{} failed with {}", command_line(), output.status))
+    let message = format!("{command_line} failed with {}", output.status);
+    Err(Failed::new(Kind::CommandFailed, program, message)
         .output(&String::from_utf8_lossy(&output.stderr)))
 }
 

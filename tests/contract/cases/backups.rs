@@ -4,14 +4,16 @@ use std::collections::HashMap;
 
 use formats::backup::{Job, Manifest, SecretName, Secrets, access::Rules};
 use host::proto::{
-    BackupSecrets, Item, ReadSnapshotRequest, ReplayHeader, StageHeader,
-    change_rbac_request::Action, control_unit_request::Verb, item, read_snapshot_response::Part,
+    BackupSecrets, Download, Item, ReadSnapshotRequest, ReplayDeltasRequest, ReplayHeader,
+    StageHeader, change_rbac_request::Action, control_unit_request::Verb, item,
+    read_snapshot_response::Part, replay_deltas_request,
 };
 use serde_json::Value as Json;
 
 use super::{
-    CLUSTER, Reply, Site, Transcript, USER, change, data, local, members::data_directory, unit,
-    until,
+    CLUSTER, Reply, Site, Transcript, USER, change, data, local,
+    members::{self, data_directory},
+    unit, until,
 };
 
 /// A snapshot from before the later cases, and where host 1 can stage it.
@@ -89,6 +91,15 @@ async fn schedules(site: &Site<'_>, out: &mut Transcript) {
         let reply = call!(site, 1 => save_access(SaveAccessRequest { cluster_id }));
         out.show(situation, &reply, |found| found.schedules);
     }
+    for (situation, skipped) in [("its schedule", vec![]), ("one that is done", vec!["k8s".into()])]
+    {
+        let reply = call!(site, 1 => back_up_cluster(BackUpClusterRequest {
+            cluster_id: &job.cluster_id, skipped,
+        }));
+        out.show(situation, &reply, |found| {
+            found.results.iter().map(|one| one.location.starts_with("s3://")).collect::<Vec<_>>()
+        });
+    }
     for (situation, data_path) in [("with data: enabled", data(1)), ("without data", data(2))] {
         let reply = call!(
             site, 1 => read_rules(ReadRulesRequest { data_path, saved_path: "/var/lib/etcd/none" })
@@ -126,56 +137,43 @@ async fn staging(site: &Site<'_>, out: &mut Transcript) -> Taken {
             Part::Chunk(chunk) => snapshot.extend(chunk),
         }
     }
-    let header = StageHeader {
-        rules: String::new(),
-        owner: CLUSTER.to_owned(),
-        id: site.cluster_id().await,
-        path: "/var/lib/etcd/probe.db".to_owned(),
-        user: USER.to_owned(),
-        group: "etcd".to_owned(),
-        data_path: data(1),
-        binary: site.etcdutl(),
-        sha256: String::new(),
-    };
+    let staging = members::staging(site, 1).await;
+    let header = StageHeader { staging: Some(staging.clone()), ..StageHeader::default() };
     let other = StageHeader { sha256: "0".repeat(64), ..header.clone() };
     for (situation, header, bytes) in [
         ("truncated", &header, &snapshot[..snapshot.len() - 1]),
         ("with another checksum", &other, &snapshot),
-        ("truncated, without etcdutl", &uninspected(&header, &snapshot), &snapshot[..64]),
-        ("with another checksum, without etcdutl", &uninspected(&header, &[0; 32]), &snapshot),
-        ("intact, with authentication", &header, &snapshot),
+        ("intact", &header, &snapshot),
     ] {
         let reply =
             Reply::of_stream("stage_snapshot", helper.stage_snapshot(header.clone(), bytes).await);
-        out.show(situation, &reply, |found| found.has_authentication);
+        out.note(situation, &reply);
     }
-    let reply = call!(site, 1 => restore_data(RestoreDataRequest {
-        owner: CLUSTER, path: data(1), unit: unit(1), snapshot: &header.path,
-        binary: site.etcdutl(), user: USER,
-        group: "etcd",
+    let reply = call!(site, 1 => install_data(InstallDataRequest {
+        staging: staging.clone(), unit: unit(1), user: USER, group: "etcd",
     }));
     out.note("under a running member", &reply);
-    for situation in ["with too few deltas", "after that failure"] {
-        let header = ReplayHeader {
-            downloads: Vec::new(),
-            staged: Some(header.clone()),
-            revision: revision + 5,
-        };
-        out.note(
-            situation,
-            &Reply::of_stream("replay_deltas", helper.replay_deltas(header, &[][..]).await),
-        );
-    }
+    let part = Some(replay_deltas_request::Part::Header(ReplayHeader {
+        staging: Some(staging.clone()),
+        revision: revision + 5,
+        max_bytes: u64::MAX,
+        ca_pem: String::new(),
+    }));
+    let replayed = async {
+        let requests = tokio_stream::iter([ReplayDeltasRequest { part }]);
+        let mut responses = helper.client().replay_deltas(requests).await?.into_inner();
+        responses.message().await.map(tonic::Response::new)
+    };
+    out.note("with too few deltas", &Reply::of("replay_deltas", replayed.await));
+    let download = Download { url: format!("{}/missing", site.bucket), file_key: vec![0; 16] };
     let reply = call!(site, 1 => download_snapshot(DownloadSnapshotRequest {
-        header: header.clone(), url: format!("{}/missing", site.bucket), file_key: [0; 16],
+        header: header.clone(), download,
     }));
     out.note("a missing object", &reply);
-    let reply = call!(
-        site,
-        1 => keep_snapshot(
-            KeepSnapshotRequest { source, header: header.clone(), former: "/var/lib/etcd/probe" }
-        )
-    );
+    let reply = call!(site, 1 => keep_snapshot(KeepSnapshotRequest {
+        source, owner: CLUSTER, id: &staging.id, path: "/var/lib/etcd/probe.db",
+        former: "/var/lib/etcd/probe",
+    }));
     out.show("from a healthy member", &reply, |found| change(found.outcome));
 
     let reply = call!(
@@ -185,27 +183,38 @@ async fn staging(site: &Site<'_>, out: &mut Transcript) -> Taken {
         )
     );
     out.note("a role that the snapshot lacks", &reply);
-    Taken {
-        header: StageHeader { path: "/var/lib/etcd/restored.db".to_owned(), ..header },
-        snapshot,
-        revision,
-    }
-}
-
-/// The header for a host that does not inspect the backup, whose manifest is that of `snapshot`.
-fn uninspected(header: &StageHeader, snapshot: &[u8]) -> StageHeader {
-    let sha256 = hex::encode(&snapshot[snapshot.len() - 32..]);
-    StageHeader { binary: String::new(), sha256, ..header.clone() }
+    Taken { header, snapshot, revision }
 }
 
 /// Restores member 1 as a cluster of its own, after the others are lost.
 pub(super) async fn restore(site: &Site<'_>, out: &mut Transcript, taken: Taken) {
     let Taken { header, snapshot, revision } = taken;
     let helper = site.helper(1).await;
+    let staging = header.staging.clone().expect("a staging directory");
     let stage = async |bytes: &[u8]| {
-        let staged = helper.stage_snapshot(uninspected(&header, bytes), bytes).await;
-        Reply::of_stream("stage_snapshot", staged)
+        Reply::of_stream("stage_snapshot", helper.stage_snapshot(header.clone(), bytes).await)
     };
+    let mut corrupt = snapshot.clone();
+    corrupt[snapshot.len() - 33] ^= 1;
+    out.note("with a flipped bit", &stage(&corrupt).await);
+    stage(&snapshot).await.ok();
+    let url = format!("https://{}:2380", site.hosts[0].host);
+    let build = async || {
+        call!(site, 1 => build_data(BuildDataRequest {
+            staging: staging.clone(), binary: site.etcdutl(), user: USER, group: "etcd",
+            member: "etcd-k8s-1", initial_cluster: format!("etcd-k8s-1={url}"), token: "restored",
+            peer_url: &url, revision_bump: 1000,
+        }))
+    };
+    out.note("before the database is prepared", &build().await);
+    for situation in ["a snapshot: authentication", "again"] {
+        let reply =
+            call!(site, 1 => prepare_database(PrepareDatabaseRequest { staging: staging.clone() }));
+        out.show(situation, &reply, |found| found.has_authentication);
+    }
+    for situation in ["beside a running member", "again"] {
+        out.show(situation, &build().await, |found| change(found.outcome));
+    }
     site.control(1, Verb::Stop).await.ok();
     call!(
         site,
@@ -214,25 +223,16 @@ pub(super) async fn restore(site: &Site<'_>, out: &mut Transcript, taken: Taken)
     .ok();
     call!(
         site,
-        1 => ensure(EnsureRequest { owner: CLUSTER, id: &header.id, items: [data_directory(1)] })
+        1 => ensure(EnsureRequest { owner: CLUSTER, id: &staging.id, items: [data_directory(1)] })
     )
     .ok();
-    let url = format!("https://{}:2380", site.hosts[0].host);
-    let build = async || {
-        call!(site, 1 => restore_data(RestoreDataRequest {
-            owner: CLUSTER, path: data(1), unit: unit(1), snapshot: &header.path,
-            binary: site.etcdutl(), user: USER, group: "etcd",
-            member: "etcd-k8s-1", initial_cluster: format!("etcd-k8s-1={url}"), token: "restored",
-            peer_url: &url, revision_bump: 1000,
-        }))
-    };
-    let mut corrupt = snapshot.clone();
-    corrupt[snapshot.len() - 33] ^= 1;
-    let is_restored = stage(&corrupt).await.result.is_ok() && build().await.result.is_ok();
-    assert!(!is_restored, "a snapshot with a flipped bit became the member's data");
-    stage(&snapshot).await.ok();
-    for situation in ["without data", "again"] {
-        out.show(situation, &build().await, |found| change(found.outcome));
+    for (situation, token) in
+        [("with another token", "other"), ("without data", "restored"), ("again", "restored")]
+    {
+        let reply = call!(site, 1 => install_data(InstallDataRequest {
+            staging: staging.clone(), unit: unit(1), token, user: USER, group: "etcd",
+        }));
+        out.show(situation, &reply, |found| change(found.outcome));
     }
     site.control(1, Verb::Start).await.ok();
     let reply = until(async || site.member(1, local(1)).await, |found| found.linearizable).await;

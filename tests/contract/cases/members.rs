@@ -1,6 +1,8 @@
 //! Changes of the member list. The last case leaves the cluster without quorum.
 
-use host::proto::{Absent, Directory, Item, ReadCopiesResponse, control_unit_request::Verb, item};
+use host::proto::{
+    Absent, Directory, Item, ReadCopiesResponse, Staging, control_unit_request::Verb, item,
+};
 
 use super::{
     CLUSTER, Site, Transcript, USER, certificates::as_probe, change, data, eventually,
@@ -108,11 +110,14 @@ pub(super) async fn run(site: &Site<'_>, out: &mut Transcript) {
     out.note("without quorum", &remove(ids[2]).await);
 }
 
-/// Stops member 3, and reads and copies its data before and after that.
+/// Stops member 3, and reads and stages its data before and after that.
 async fn copy_while_stopping(site: &Site<'_>, out: &mut Transcript) {
-    let copy = async || {
-        call!(site, 3 => copy_data(CopyDataRequest {
-            owner: CLUSTER, path: data(3), unit: unit(3), label: "probe",
+    let staging = staging(site, 3).await;
+    let binary = site.etcdutl().replace("etcdutl", "etcd");
+    let copy = async |only_checks: bool| {
+        call!(site, 3 => stage_member(StageMemberRequest {
+            staging: staging.clone(), unit: unit(3), binary: &binary, user: USER, group: "etcd",
+            only_checks,
         }))
     };
     let cluster_id = site.cluster_id().await;
@@ -122,19 +127,32 @@ async fn copy_while_stopping(site: &Site<'_>, out: &mut Transcript) {
         }))
     };
     let shown = |found: &ReadCopiesResponse| {
-        let voters: Vec<usize> = found.databases.iter().map(|fact| fact.voters.len()).collect();
-        (voters, found.buckets.len())
+        let members: Vec<usize> = found.databases.iter().map(|fact| fact.peer_urls.len()).collect();
+        (members, found.buckets.len(), found.has_built_data)
     };
-    out.show("a running member: voters, buckets", &read(3).await, shown);
-    out.note("under a running member", &copy().await);
+    out.show("a running member: members, buckets, built data", &read(3).await, shown);
+    out.note("only the check, under a running member", &copy(true).await);
+    out.note("under a running member", &copy(false).await);
     out.show("stopping a member", &site.control(3, Verb::Stop).await, |found| {
         change(found.outcome)
     });
     for situation in ["a stopped member", "again"] {
-        out.show(situation, &copy().await, |found| change(found.outcome));
+        out.note(situation, &copy(false).await);
     }
-    out.show("with a copy: voters, buckets", &read(3).await, shown);
-    out.show("an empty host: voters, buckets", &read(4).await, shown);
+    let reply =
+        call!(site, 3 => prepare_database(PrepareDatabaseRequest { staging: staging.clone() }));
+    out.show("of a member: authentication", &reply, |found| found.has_authentication);
+    out.show("with a staged copy: members, buckets, built data", &read(3).await, shown);
+    out.show("an empty host: members, buckets, built data", &read(4).await, shown);
+    for situation in ["a staged member", "again"] {
+        let Staging { owner, id, data_path } = staging.clone();
+        let reply = call!(site, 3 => discard_staged(Staging { owner, id, data_path }));
+        out.show(situation, &reply, |found| change(found.outcome));
+    }
+}
+
+pub(super) async fn staging(site: &Site<'_>, member: usize) -> Staging {
+    Staging { owner: CLUSTER.to_owned(), id: site.cluster_id().await, data_path: data(member) }
 }
 
 /// Starts member 3 without data.

@@ -30,7 +30,7 @@ struct Apply<'a> {
 
 impl Cli {
     /// Resources that do not depend on each other are applied concurrently. The provider is killed
-    /// after `kill_after`.
+    /// after `kill_after`, or after the number of calls that the world has set.
     pub(crate) async fn apply(
         &self,
         plan: &Plan,
@@ -40,9 +40,13 @@ impl Cli {
         state.clone_from(&plan.refreshed);
         let apply =
             Apply { provider: self.start().await, cli: self, plan, state: RefCell::new(state) };
-        timeout(kill_after.unwrap_or(Duration::MAX), Box::pin(apply.run()))
-            .await
-            .unwrap_or(Err(ApplyError::Killed))
+        let kill = locked(&self.network.world).kill.clone();
+        let applied = timeout(kill_after.unwrap_or(Duration::MAX), Box::pin(apply.run()));
+        tokio::select! {
+            biased;
+            () = kill.notified() => Err(ApplyError::Killed),
+            result = applied => result.unwrap_or(Err(ApplyError::Killed)),
+        }
     }
 }
 

@@ -9,15 +9,15 @@ pub(crate) mod values;
 use std::{collections::BTreeMap, sync::Arc};
 
 use model::Value;
-use provider::EtcdProvider;
-use serde_json::Value as Json;
+use provider::{EtcdProvider, command::doctor_over};
+use serde_json::{Value as Json, json};
 use tf_plugin::provider::{Current, Import, Outcome, Provider, Resource};
 
 pub(crate) use apply::INCONSISTENT;
 pub(crate) use plan::Plan;
 use process::{ApplyError, errors, start_named};
 
-use crate::model::{network::Network, world::Shared};
+use crate::model::{names, network::Network, world::Shared};
 
 /// The body of each resource, by address.
 pub(crate) type Configuration = BTreeMap<String, Json>;
@@ -87,6 +87,23 @@ impl Cli {
 
     async fn start(&self) -> EtcdProvider {
         start_named(&self.network, self.state_name).await
+    }
+
+    /// The output of `terraform-provider-etcd doctor`.
+    pub(crate) async fn doctor(&self, state: &State) -> String {
+        let resource = |(address, object): (&String, &Object)| {
+            json!({
+                "mode": "managed",
+                "type": values::kind(address),
+                "name": address,
+                "instances": [{ "attributes": model::json::to_json(&object.values) }],
+            })
+        };
+        let file =
+            json!({ "version": 4, "resources": state.iter().map(resource).collect::<Vec<_>>() });
+        let file = file.to_string();
+        let output = doctor_over(self.network.clone(), file.as_bytes(), names::CLUSTER);
+        Box::pin(output).await.unwrap_or_else(|error| panic!("{error}"))
     }
 
     pub(crate) async fn import(

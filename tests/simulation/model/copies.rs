@@ -1,26 +1,43 @@
 //! The copies of a member's data on a host (`src/node/etcd/copies`).
 
+use std::collections::BTreeSet;
+
 use formats::{
     backup::{BucketCopy, Catalogue, Lineage, Manifest, NewestPoint, Search, delta},
     name::NodeKey,
 };
-use node::proto::{
-    CopyDataRequest, DatabaseFact, ReadCopiesRequest, ReadCopiesResponse, failure::Kind,
-};
+use node::proto::{DatabaseFact, ReadCopiesRequest, ReadCopiesResponse, failure::Kind};
 
 use super::{
     backup::snapshot::Snapshot,
     etcd::database::Point,
     names,
+    staging::Staged,
     world::{CallResult, Host, World, failed},
 };
+
+const CORRUPT: &str = "the database is corrupt";
+
+/// A damaged page of a database, which only a recovery reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Damage {
+    None,
+    Unnoticed,
+    /// A recovery has found it.
+    Recorded,
+}
 
 /// A data directory that no member uses.
 #[derive(Clone, Debug)]
 pub(crate) struct OldDirectory {
     pub(crate) path: String,
     pub(crate) content: Snapshot,
-    voters: Vec<String>,
+    pub(crate) damage: Damage,
+    peer_urls: Vec<String>,
+    member_ids: Vec<u64>,
+    modified_ms: i64,
+    /// The copy of the host's revocation list.
+    revoked: Option<BTreeSet<u64>>,
 }
 
 impl OldDirectory {
@@ -40,16 +57,16 @@ impl Host {
     }
 
     /// Returns its new path.
-    pub(crate) fn keep(&mut self, old: OldDirectory, label: &str) -> String {
+    fn keep(&mut self, old: OldDirectory) -> String {
         let (parent, name) = old.path.rsplit_once('/').expect("an absolute path");
-        let path = format!("{parent}/deleted/{name}-{}{label}", self.old_directories.len());
+        let path = format!("{parent}/deleted/{name}-{}", self.old_directories.len());
         self.old_directories.insert(0, OldDirectory { path: path.clone(), ..old });
         path
     }
 
     pub(crate) fn set_unmanaged_aside(&mut self, path: &str) -> String {
         let found = self.old_directories.extract_if(.., |old| old.path == path).next();
-        found.map(|old| self.keep(old, "")).unwrap_or_default()
+        found.map(|old| self.keep(old)).unwrap_or_default()
     }
 }
 
@@ -64,11 +81,36 @@ impl World {
     /// The data directory of a member, as it would be found without its host.
     pub(crate) fn directory_of(&self, key: &NodeKey) -> Option<OldDirectory> {
         let host = &self.hosts[key];
-        let content =
-            Snapshot { point: self.point_of(key)?, index: host.data?.index, ..self.snapshot() };
-        let voters = self.member_list.iter().filter(|member| !member.is_learner);
-        let voters = voters.map(|member| member.peer_url.clone()).collect();
-        Some(OldDirectory { path: host.data_paths[0].clone(), content, voters })
+        let Some(point) = self.point_of(key) else {
+            return host.data.and_then(|_| host.superseded.clone());
+        };
+        let members = self.member_list.iter();
+        let removed = self.database.removed_members.iter().copied();
+        Some(OldDirectory {
+            path: host.data_paths[0].clone(),
+            content: Snapshot { point, index: host.data?.index, ..self.snapshot() },
+            damage: host.damage,
+            peer_urls: members.clone().map(|member| member.peer_url.clone()).collect(),
+            member_ids: members.map(|member| member.id).chain(removed).collect(),
+            modified_ms: self.now_ms,
+            revoked: host.files.contains_key(names::REVOKED).then(|| host.revoked()),
+        })
+    }
+
+    /// Whether a copy has a damaged page that no plan can know of.
+    pub(crate) fn has_unnoticed_damage(&self) -> bool {
+        self.hosts.values().any(|host| {
+            let surviving = host.old_directories.iter().filter(|old| !old.is_set_aside());
+            surviving.map(|old| old.damage).chain([host.damage]).any(|one| one == Damage::Unnoticed)
+        })
+    }
+
+    /// Moves the data directory of a member to `deleted`.
+    pub(crate) fn keep_own_directory(&mut self, key: &NodeKey) {
+        if let Some(own) = self.directory_of(key) {
+            self.host(key).keep(own);
+        }
+        self.host(key).damage = Damage::None;
     }
 
     /// Reinstalls the machines of these members at once, and attaches their data disks again.
@@ -88,17 +130,28 @@ impl World {
         let own = self.directory_of(key).filter(|own| own.path == request.data_path);
         let fact = |old: &OldDirectory| DatabaseFact {
             path: old.path.clone(),
-            error: String::new(),
+            error: if old.damage == Damage::Recorded { CORRUPT } else { "" }.to_owned(),
             revision: old.content.point.revision,
             raft_index: old.content.index,
             size_bytes: old.content.to_text().len() as u64,
-            voters: old.voters.clone(),
+            peer_urls: old.peer_urls.clone(),
+            member_ids: old.member_ids.clone(),
+            modified_ms: old.modified_ms,
+            log_error: String::new(),
         };
-        let databases = own.iter().chain(&self.hosts[key].old_directories).map(fact).collect();
+        let host = &self.hosts[key];
+        let directories = own.iter().chain(&host.old_directories);
+        let lists: Vec<_> = directories.clone().filter_map(|old| old.revoked.as_ref()).collect();
         let bucket = self.newest_point(key, &request.cluster_id);
         let buckets =
             bucket.iter().map(|bucket| serde_json::to_string(bucket).expect("plain data"));
-        ReadCopiesResponse { databases, buckets: buckets.collect() }
+        ReadCopiesResponse {
+            databases: directories.map(fact).collect(),
+            buckets: buckets.collect(),
+            has_revocation_list: !lists.is_empty(),
+            revoked: lists.into_iter().flatten().copied().collect(),
+            has_built_data: host.staged.as_ref().is_some_and(Staged::is_built),
+        }
     }
 
     fn newest_point(&self, key: &NodeKey, cluster_id: &str) -> Option<BucketCopy> {
@@ -126,31 +179,14 @@ impl World {
         Some(BucketCopy::new(s3, &job.encryption, point))
     }
 
-    pub(crate) fn read_database(&self, key: &NodeKey, path: &str) -> CallResult<Vec<u8>> {
-        match self.hosts[key].old_directories.iter().find(|old| old.path == path) {
-            Some(old) => Ok(old.content.to_text().into_bytes()),
+    pub(crate) fn read_database(&mut self, key: &NodeKey, path: &str) -> CallResult<Vec<u8>> {
+        match self.host(key).old_directories.iter_mut().find(|old| old.path == path) {
+            Some(old) if old.damage == Damage::None => Ok(old.content.to_text().into_bytes()),
+            Some(old) => {
+                old.damage = Damage::Recorded;
+                failed(Kind::ChecksumMismatch, CORRUPT)
+            }
             None => failed(Kind::NotFound, format!("{path} has no database")),
-        }
-    }
-
-    /// Returns the path of the copy, and whether it is new.
-    pub(crate) fn copy_data(
-        &mut self,
-        key: &NodeKey,
-        request: &CopyDataRequest,
-    ) -> CallResult<(String, bool)> {
-        if self.unit(key).is_up || self.now_ms < self.unit(key).stops_at_ms {
-            return failed(Kind::InvalidRequest, "the unit is not stopped");
-        }
-        let label = format!("-{}", request.label);
-        if let Some(old) =
-            self.hosts[key].old_directories.iter().find(|old| old.path.ends_with(&label))
-        {
-            return Ok((old.path.clone(), false));
-        }
-        match self.directory_of(key) {
-            Some(own) => Ok((self.host(key).keep(own, &label), true)),
-            None => failed(Kind::NotFound, "there is no data"),
         }
     }
 }

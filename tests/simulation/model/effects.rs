@@ -358,6 +358,7 @@ impl World {
         }
         let before = self.member_list.len();
         self.member_list.retain(|member| member.id != id);
+        self.database.removed_members.insert(id);
         // Any other leader must have transferred leadership, which spares clients an election.
         if self.unreachable_leader == Some(id) {
             self.elect()?;
@@ -457,9 +458,7 @@ impl World {
     }
 
     pub(crate) fn set_aside(&mut self, key: &NodeKey, path: &str) -> CallResult {
-        if self.unit(key).is_up || self.now_ms < self.unit(key).stops_at_ms {
-            return failed(Kind::InvalidRequest, "the unit is not stopped");
-        }
+        self.require_stopped(key)?;
         if let Some(Data { member_id, .. }) = self.hosts[key].data
             && self.member_list.iter().any(|member| member.id == member_id)
             && !self.is_excused()
@@ -468,6 +467,7 @@ impl World {
             return violation(format!("the data of member {member_id:x} is set aside"));
         }
         if self.hosts[key].data_paths[0] == path {
+            self.keep_own_directory(key);
             self.host(key).data = None;
         }
         Ok(())

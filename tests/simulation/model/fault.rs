@@ -463,7 +463,8 @@ impl World {
             return "a majority would be outside the member list";
         }
         self.replicate_to_quorum();
-        self.member_list.retain(|member| member.peer_url != url);
+        let removed = self.member_list.extract_if(.., |member| member.peer_url == url);
+        self.database.removed_members.extend(removed.map(|member| member.id));
         self.commit();
         "the member is removed manually"
     }

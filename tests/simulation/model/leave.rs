@@ -63,10 +63,8 @@ impl World {
             named.push(owner.clone());
         }
         for owner in &named {
-            if owner == names::OWNER
-                && let Some(own) = self.directory_of(&key)
-            {
-                self.host(&key).keep(own, "");
+            if owner == names::OWNER {
+                self.keep_own_directory(&key);
             }
             self.host(&key).uninstall(owner);
             self.log(format!("{owner} leaves {key}"));

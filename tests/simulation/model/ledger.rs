@@ -79,6 +79,7 @@ impl Host {
         self.ca.take_if(|copy| copy.owner == owner);
         if owner == names::OWNER {
             self.data = None;
+            self.staged = None;
             self.data_paths = Default::default();
             self.data_user.clear();
             self.directories.clear();

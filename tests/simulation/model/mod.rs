@@ -21,6 +21,7 @@ pub(crate) mod observe;
 pub(crate) mod pki;
 pub(crate) mod restore;
 pub(crate) mod site;
+pub(crate) mod staging;
 pub(crate) mod takeover;
 pub(crate) mod world;
 

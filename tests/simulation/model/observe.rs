@@ -307,6 +307,10 @@ impl World {
             database_size_in_use_bytes: self.used_bytes(),
             ..EtcdFact::default()
         };
+        if let Some(revision) = query.hash_revision.filter(|_| fact.linearizable) {
+            let revision = if revision == 0 { fact.revision } else { revision };
+            fact.data_hash = Some(format!("{revision}/0/{}", fact.cluster_id));
+        }
         if self.database.has_space_alarm && fact.linearizable {
             fact.alarms.push(EtcdAlarm { member_id: fact.leader_id, kind: "NOSPACE".to_owned() });
             fact.has_history = self.database.history_bytes > 0;

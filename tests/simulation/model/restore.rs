@@ -3,22 +3,19 @@
 use std::{fs, path::PathBuf};
 
 use formats::name::NodeKey;
-use node::proto::{RestoreDataRequest, failure::Kind};
+use node::proto::{InstallDataRequest, failure::Kind};
 use planner::host::rendered_file::sha256;
 
 use super::{
     backup::snapshot::Snapshot,
     config::Restore,
     etcd::database::{Database, Point},
-    names,
+    staging::Built,
     world::{
         CallResult, Data, Effect, Host, Member, Recovery, ReplacedCluster, World, failed, quorum,
         violation,
     },
 };
-
-/// The option that makes a member drop all others from the member list.
-pub(crate) const FORCE_NEW_CLUSTER: &str = "force-new-cluster";
 
 /// Writes a backup with the entries up to `index`, and returns its path.
 pub(crate) fn backup(index: u64) -> String {
@@ -97,86 +94,49 @@ impl World {
         "all hosts but one are wiped, and a recovery is requested"
     }
 
-    /// A member starts with `force-new-cluster`.
-    pub(crate) fn force_new_cluster(&mut self, key: &NodeKey, data: Data) -> CallResult {
-        let voters_with_data = self.voters_with_data();
-        if voters_with_data > 1 && voters_with_data >= quorum(self.voters()) {
-            return violation(format!(
-                "{key} forces a new cluster, although a quorum has its data"
-            ));
-        }
-        let url = self.peer_url(key);
-        self.member_list = vec![Member {
-            id: data.member_id,
-            name: names::member(key),
-            peer_url: url,
-            is_learner: false,
-        }];
-        self.recovered = self.point_of(key);
-        self.acknowledged = data.index;
-        self.database.start.history += 1;
-        self.leader = None;
-        // An interrupted recovery can leave the option behind. It does not fulfil a later request
-        // for a backup.
-        let requested = self.desired.restore.as_ref();
-        if requested.is_none_or(Restore::is_from_member) {
-            self.mark_restored();
-        }
-        Ok(())
-    }
-
-    /// Models `etcdutl snapshot restore`.
-    pub(crate) fn restore(
+    /// Moves the built data into place. Returns whether the member had none.
+    pub(crate) fn install_data(
         &mut self,
         key: &NodeKey,
-        request: &RestoreDataRequest,
+        request: &InstallDataRequest,
     ) -> CallResult<bool> {
-        let host = &self.hosts[key];
-        if request.prepares {
-            let snapshot = host.staged(&request.snapshot)?;
-            self.host(key).prepared = Some(snapshot);
-            return Ok(true);
-        }
-        let unit = host.units.get(&request.unit);
-        if unit.is_some_and(|unit| unit.is_up || self.now_ms < unit.stops_at_ms) {
-            return failed(Kind::InvalidRequest, "the unit is not stopped");
-        }
-        if host.data.is_some() {
+        self.require_stopped(key)?;
+        if self.hosts[key].data.is_some() {
+            self.host(key).staged = None;
             return Ok(false);
         }
-        let snapshot = match &host.prepared {
-            _ if request.prepared_in.is_empty() => host.staged(&request.snapshot)?,
-            Some(prepared) => prepared.clone(),
-            None => return failed(Kind::NotFound, "no data was prepared"),
+        let built = self.hosts[key].staged.clone().and_then(|staged| staged.built(&request.token));
+        let Some(built) = built else {
+            return failed(Kind::NotFound, "the restored data is no longer on this host");
         };
-        let index = snapshot.index;
-        let cluster_id = id(&format!("{} {}", request.token, request.initial_cluster));
+        let Built { request: parameters, content, .. } = &built;
+        let cluster_id = id(&format!("{} {}", parameters.token, parameters.initial_cluster));
         if cluster_id != self.cluster_id {
-            self.replace_cluster(key, cluster_id, snapshot, request)?;
+            self.replace_cluster(key, cluster_id, &built)?;
+        } else if self.database.start.revision != built.first_revision() {
+            return violation(format!("{key} is restored at another revision than its peers"));
         }
+        let path = request.staging.clone().unwrap_or_default().data_path;
         let wal = match request.wal_path.as_str() {
-            "" => format!("{}/member/wal", request.path),
+            "" => format!("{path}/member/wal"),
             apart => apart.to_owned(),
         };
-        self.host(key).fragmented_bytes = 0;
-        self.host(key).data_paths = [request.path.clone(), wal];
-        self.host(key).data = Some(Data {
+        let host = self.host(key);
+        host.staged = None;
+        host.fragmented_bytes = 0;
+        host.data_paths = [path, wal];
+        host.data = Some(Data {
             cluster_id,
-            member_id: id(&format!("{} {}", request.token, request.peer_url)),
-            index,
+            member_id: id(&format!("{} {}", parameters.token, parameters.peer_url)),
+            index: content.index,
             log_minor: u64::MAX,
         });
         Ok(true)
     }
 
     /// Replaces the cluster when the first member is restored.
-    fn replace_cluster(
-        &mut self,
-        key: &NodeKey,
-        cluster_id: u64,
-        snapshot: Snapshot,
-        request: &RestoreDataRequest,
-    ) -> CallResult {
+    fn replace_cluster(&mut self, key: &NodeKey, cluster_id: u64, built: &Built) -> CallResult {
+        let request = &built.request;
         let others = self.keys();
         let mut others = others.iter().filter(|other| {
             // A removed member on a host that is no longer configured serves no client.
@@ -184,11 +144,20 @@ impl World {
                 self.desired.nodes.contains_key(*other) || self.votes(process.member_id)
             })
         });
-        if let Some(other) = others.next() {
+        // The other members of a recovered one have no quorum, and rejoin later.
+        if let Some(other) = others.next().filter(|_| !built.is_from_member) {
             return violation(format!("{key} is restored while {other} runs with the old data"));
         }
         if !self.member_list.is_empty() && !self.is_recovering() {
             return violation(format!("{key} is restored without a request"));
+        }
+        let revision = built.content.point.revision + request.revision_bump;
+        if revision <= self.served_revision {
+            let seen = self.served_revision;
+            return violation(format!("{key} is restored at revision {revision}, after {seen}"));
+        }
+        for key in self.keys() {
+            self.host(&key).superseded = self.directory_of(&key);
         }
         let voters = self.member_list.iter().filter(|member| !member.is_learner);
         let voters = voters.map(|member| member.id).collect();
@@ -204,16 +173,22 @@ impl World {
             })
             .collect();
         self.cluster_id = cluster_id;
-        self.last_restore = Some((self.snapshot(), snapshot.clone()));
-        let Snapshot { point, index, rules, .. } = snapshot;
+        let Snapshot { point, index, rules, .. } = built.content.clone();
         self.recovered = Some(point);
-        self.effects.push(Effect::Restore(point));
         let start = Point {
             history: self.database.start.history + 1,
-            revision: point.revision + request.revision_bump - index.cast_signed(),
+            revision: built.first_revision(),
             ..point
         };
-        self.database = Database { start, rules, ..Database::default() };
+        let mut database = Database { start, rules, ..Database::default() };
+        if built.is_from_member {
+            database.history_bytes = self.database.history_bytes;
+            database.has_space_alarm = self.database.has_space_alarm;
+        } else {
+            self.last_restore = Some((self.snapshot(), built.content.clone()));
+            self.effects.push(Effect::Restore(point));
+        }
+        self.database = database;
         self.acknowledged = index;
         self.leader = None;
         // The data has the version of the etcdutl that restored it, which may be older than the

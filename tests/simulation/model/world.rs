@@ -9,13 +9,16 @@ use std::{
 use formats::name::NodeKey;
 use node::proto::JournalEntry;
 use semver::Version;
-use tokio::{sync::watch, time::Instant};
+use tokio::{
+    sync::{Notify, watch},
+    time::Instant,
+};
 
 use super::{
     backup::snapshot::Snapshot,
     ca::CaCopy,
     config::{Config, Node},
-    copies::OldDirectory,
+    copies::{Damage, OldDirectory},
     etcd::database::{Database, Point},
     event::{Action, Event, Scenario, Setup},
     firewall::Firewall,
@@ -24,6 +27,7 @@ use super::{
     ledger::Entry,
     names,
     pki::{Authority, Ca, Certificate, Tls},
+    staging::Staged,
 };
 use crate::random::Random;
 
@@ -175,8 +179,11 @@ pub(crate) struct Host {
     pub(crate) data: Option<Data>,
     /// Those that were moved aside last come first.
     pub(crate) old_directories: Vec<OldDirectory>,
-    /// The snapshot from which a restore has built new data, before it stops the member.
-    pub(crate) prepared: Option<Snapshot>,
+    /// The content of `data`, once a restore has replaced its cluster.
+    pub(crate) superseded: Option<OldDirectory>,
+    /// Of the database in `data`.
+    pub(crate) damage: Damage,
+    pub(crate) staged: Option<Staged>,
     pub(crate) units: BTreeMap<String, Unit>,
     /// The unit that runs the member: the provider's, or the previous tool's until the member is
     /// taken over.
@@ -222,7 +229,9 @@ impl Host {
             data_user: String::new(),
             data: None,
             old_directories: Vec::new(),
-            prepared: None,
+            superseded: None,
+            damage: Damage::None,
+            staged: None,
             units: BTreeMap::new(),
             member_unit: names::unit(key),
             jobs: BTreeSet::new(),
@@ -299,6 +308,8 @@ pub(crate) struct World {
     pub(crate) downgrade_target: Option<u64>,
     /// The index of the last write that was acknowledged to a client.
     pub(crate) acknowledged: u64,
+    /// The highest revision that a client of this lineage has seen.
+    pub(crate) served_revision: i64,
     /// Members that have ever confirmed an entry.
     pub(crate) confirmed_members: BTreeSet<u64>,
     pub(crate) next_id: u64,
@@ -345,6 +356,9 @@ pub(crate) struct World {
     pub(crate) effects: Vec<Effect>,
     /// The provider has started to record the end of an apply on the hosts.
     pub(crate) is_apply_ending: bool,
+    /// The apply is killed when it has made this many more calls to hosts.
+    pub(crate) calls_until_kill: Option<usize>,
+    pub(crate) kill: Arc<Notify>,
     /// The first violated invariant.
     pub(crate) violation: Option<String>,
     /// Printed when the run fails.
@@ -429,6 +443,7 @@ impl World {
             leader: None,
             unreachable_leader: None,
             acknowledged: 0,
+            served_revision: 0,
             confirmed_members: BTreeSet::new(),
             next_id: 0x1000,
             transfer_ends_ms: 0,
@@ -453,6 +468,8 @@ impl World {
             destroying: BTreeSet::new(),
             effects: Vec::new(),
             is_apply_ending: false,
+            calls_until_kill: None,
+            kill: Arc::default(),
             violation: None,
             log: Vec::new(),
         };

@@ -6,7 +6,7 @@ use super::{
     events::{latest, request_recovery},
     run::Run,
 };
-use crate::model::{config::Restore, leave::Leave};
+use crate::model::{config::Restore, leave::Leave, world::Recovery};
 
 /// Starts the first of two routes, between which the output of `recover` decides.
 const IF_HIGHER: &str = "If that revision is higher than ";
@@ -46,15 +46,24 @@ impl Run {
             }
             world.printed.push(command);
         }
-        if from.starts_with("member:") {
-            world.request_restore(from);
-        } else {
-            user.restore_target = latest(&world).filter(|_| from == "latest");
-            request_recovery(&mut world, user);
-            world.desired.restore = Some(Restore { from, trigger: None });
-        }
-        user.blueprint.gone_nodes =
+        let first = |name| Some(values(route, name)?.first()?.to_string());
+        let lost: Option<Vec<_>> =
             values(route, "gone_nodes").map(|keys| keys.into_iter().map(key).collect());
+        for key in lost.iter().flatten() {
+            if !world.hosts[key].answers() {
+                world.assign_new_host(key);
+            }
+        }
+        user.restore_target = latest(&world).filter(|_| from == "latest");
+        let trigger = first("trigger");
+        if trigger.is_some() {
+            world.recovery = Recovery::Requested;
+        } else {
+            request_recovery(&mut world, user);
+        }
+        world.desired.restore = Some(Restore { from, trigger });
+        user.blueprint.gone_nodes = lost;
+        user.blueprint.confirm_recovery = first("confirm_recovery");
         Ok(true)
     }
 }

@@ -73,6 +73,7 @@ pub(crate) struct Blueprint {
     /// Unlike `backups`, it leaves `secrets_version` as it is.
     pub(crate) schedule: usize,
     /// Arguments of the `restore` block.
+    pub(crate) confirm_recovery: Option<String>,
     pub(crate) to_revision: Option<i64>,
     pub(crate) gone_nodes: Option<Vec<NodeKey>>,
 }
@@ -220,6 +221,7 @@ impl Blueprint {
                 "trigger": restore.trigger,
                 "to_revision": self.to_revision,
                 "gone_nodes": self.gone_nodes,
+                "confirm_recovery": self.confirm_recovery,
             });
             if !restore.is_from_member() {
                 (block["s3"], block["identity"]) = (s3(), bucket::IDENTITY.into());

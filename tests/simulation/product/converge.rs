@@ -132,6 +132,7 @@ impl Run {
                 is_saved
                     || world.has_outage()
                     || world.damages_transfers
+                    || world.has_unnoticed_damage()
                     || world.has_drained_host()
                     // Only its start shows that a reverted member cannot complete a quorum.
                     || (!world.has_quorum() && world.hosts.values().any(Host::has_stale_data))
@@ -247,6 +248,7 @@ impl Run {
         if self.world().desired.restore.take().is_some() {
             (self.user.blueprint.to_revision, self.user.blueprint.gone_nodes) = (None, None);
             self.user.blueprint.restores_ca = false;
+            self.user.blueprint.confirm_recovery = None;
             self.complete().await?;
         }
         let mut world = self.world();

@@ -83,6 +83,7 @@ impl Run {
             Event::LongOutage => self.change_during_outage().await?,
             Event::RevertAndLose => return self.revert_one_disk_and_lose_another().await,
             Event::LoseCa => return self.lose_ca().await,
+            Event::InterruptRecovery => return self.interrupt_recovery().await,
             _ => {
                 let (mut world, user) = self.parts();
                 let has_effect = change(event, &mut world, user).is_some();
@@ -255,6 +256,7 @@ pub(super) fn change(event: Event, world: &mut World, user: &mut User) -> Option
         | Event::LongOutage
         | Event::RevertAndLose
         | Event::LoseCa
+        | Event::InterruptRecovery
         | Event::DiscardResults
         | Event::KillApply
         | Event::SavePlan

@@ -6,6 +6,7 @@ mod checks;
 mod converge;
 mod core;
 mod defaults;
+mod doctor;
 mod events;
 mod mistakes;
 mod recoveries;
@@ -92,7 +93,14 @@ fn recoveries_can_be_repeated_and_reversed() {
 
 #[test]
 fn mistakes_and_advice_lose_no_data() {
-    check(Script::generate_mistakes, &MISTAKE_SEEDS, Event::StaleSecrets.., "mistake-coverage.tsv");
+    let events = Event::StaleSecrets..Event::InterruptRecovery;
+    check(Script::generate_mistakes, &MISTAKE_SEEDS, events, "mistake-coverage.tsv");
+}
+
+#[test]
+fn doctor_leads_out_of_a_killed_recovery() {
+    let events = Event::InterruptRecovery..;
+    check(Script::generate_kills, &MISTAKE_SEEDS, events, "kill-coverage.tsv");
 }
 
 #[test]
@@ -129,6 +137,12 @@ mod soak {
     #[ignore = "runs in `cargo lab soak`"]
     fn more_mistakes_find_no_fault() {
         expect_no_failure(&play_seeds(Script::generate_mistakes, 0..20));
+    }
+
+    #[test]
+    #[ignore = "runs in `cargo lab soak`"]
+    fn doctor_leads_out_of_a_kill_at_every_call() {
+        expect_no_failure(&play_seeds(Script::generate_kills, 0..Script::SEEDS_FOR_ALL_KILLS));
     }
 
     #[test]

@@ -9,6 +9,8 @@ use std::{collections::BTreeSet, fmt, str::FromStr};
 
 use tests::random::Random;
 
+use super::doctor::{MAX_CALLS, REMAINS};
+
 named_enum! {
     /// An optional part of the configuration. The CA, the cluster and a backup schedule are always
     /// there.
@@ -107,6 +109,9 @@ named_enum! {
     RevertAndLose = "revert-and-lose",
     /// The CA is lost together with all members, and both are restored.
     LoseCa = "lose-ca",
+
+    /// The cluster is lost, its recovery is killed, and the user follows `doctor`.
+    InterruptRecovery = "interrupt-recovery",
 }
 
 /// An event with the choices that it makes, such as the host.
@@ -219,6 +224,26 @@ impl Script {
                 events.push((random.pick(&[Event::KillApply, Event::FailRecovery]), Vec::new()));
             }
             rounds.push(Round { events, seed: random.below(1 << 24) as u64 });
+        }
+        Self { rounds, ..Self::generate(seed) }
+    }
+
+    /// Together they kill each kind of recovery at each call.
+    pub(crate) const SEEDS_FOR_ALL_KILLS: u64 = 100;
+
+    /// Each kind of recovery is killed at a few calls, which are evenly spaced.
+    pub(crate) fn generate_kills(seed: u64) -> Self {
+        let random = &mut Random::new(seed);
+        let spacing = usize::try_from(Self::SEEDS_FOR_ALL_KILLS).expect("a small number");
+        let first = usize::try_from(seed % Self::SEEDS_FOR_ALL_KILLS).expect("a small number");
+        let mut rounds = vec![Round { events: Vec::new(), seed }];
+        for calls in (first..MAX_CALLS).step_by(spacing) {
+            for remains in REMAINS {
+                let damage = random.pick(&["intact", "intact", "damaged"]);
+                let choices = vec![remains.to_owned(), damage.to_owned(), calls.to_string()];
+                let events = vec![(Event::InterruptRecovery, choices)];
+                rounds.push(Round { events, seed: random.below(1 << 24) as u64 });
+            }
         }
         Self { rounds, ..Self::generate(seed) }
     }

@@ -923,31 +923,6 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "ReadCopies"));
             self.inner.unary(req, path, codec).await
         }
-        /// Copies the data of a stopped member to `deleted`, unless a copy with this label exists.
-        pub async fn copy_data(
-            &mut self,
-            request: impl tonic::IntoRequest<::messages::CopyDataRequest>,
-        ) -> std::result::Result<
-            tonic::Response<::messages::CopyDataResponse>,
-            tonic::Status,
-        > {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = crate::codec::AnswerCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/etcd_node.v1.Node/CopyData",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("etcd_node.v1.Node", "CopyData"));
-            self.inner.unary(req, path, codec).await
-        }
         /// Takes over a member that another tool manages. Completed steps are skipped.
         pub async fn take_over(
             &mut self,
@@ -1201,7 +1176,7 @@ pub mod node_client {
             &mut self,
             request: impl tonic::IntoRequest<::messages::KeepSnapshotRequest>,
         ) -> std::result::Result<
-            tonic::Response<::messages::StageSnapshotResponse>,
+            tonic::Response<::messages::KeepSnapshotResponse>,
             tonic::Status,
         > {
             self.inner
@@ -1221,14 +1196,40 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "KeepSnapshot"));
             self.inner.unary(req, path, codec).await
         }
-        /// Receives a snapshot and verifies it. The first message is the header; the rest are chunks.
+        /// Takes a backup with each enabled schedule of a cluster, and prunes nothing.
+        pub async fn back_up_cluster(
+            &mut self,
+            request: impl tonic::IntoRequest<::messages::BackUpClusterRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::BackUpClusterResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/BackUpCluster",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "BackUpCluster"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Receives the snapshot of a restore, in place of anything that was staged before. The first
+        /// message is the header; the rest are chunks.
         pub async fn stage_snapshot(
             &mut self,
             request: impl tonic::IntoStreamingRequest<
                 Message = ::messages::StageSnapshotRequest,
             >,
         ) -> std::result::Result<
-            tonic::Response<::messages::StageSnapshotResponse>,
+            tonic::Response<::messages::RestoreResponse>,
             tonic::Status,
         > {
             self.inner
@@ -1254,7 +1255,7 @@ pub mod node_client {
             &mut self,
             request: impl tonic::IntoRequest<::messages::DownloadSnapshotRequest>,
         ) -> std::result::Result<
-            tonic::Response<::messages::StageSnapshotResponse>,
+            tonic::Response<::messages::RestoreResponse>,
             tonic::Status,
         > {
             self.inner
@@ -1274,15 +1275,40 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "DownloadSnapshot"));
             self.inner.unary(req, path, codec).await
         }
-        /// Applies deltas to a staged snapshot, and verifies the result. The first message is the header;
-        /// the rest are chunks of the decrypted deltas, in order. A failure removes the snapshot.
+        /// Like StageSnapshot, but copies the local member's database, and applies its log to the copy.
+        pub async fn stage_member(
+            &mut self,
+            request: impl tonic::IntoRequest<::messages::StageMemberRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::RestoreResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/StageMember",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "StageMember"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Applies deltas to the staged database. The first message is the header; the rest are the
+        /// deltas, in order. After a failure, the snapshot must be staged again.
         pub async fn replay_deltas(
             &mut self,
             request: impl tonic::IntoStreamingRequest<
                 Message = ::messages::ReplayDeltasRequest,
             >,
         ) -> std::result::Result<
-            tonic::Response<::messages::ReplayDeltasResponse>,
+            tonic::Response<tonic::codec::Streaming<::messages::ReplayDeltasResponse>>,
             tonic::Status,
         > {
             self.inner
@@ -1300,15 +1326,14 @@ pub mod node_client {
             let mut req = request.into_streaming_request();
             req.extensions_mut()
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "ReplayDeltas"));
-            self.inner.client_streaming(req, path, codec).await
+            self.inner.streaming(req, path, codec).await
         }
-        /// Creates a member's data directory from a staged snapshot. The member must have no data, and its
-        /// unit must be stopped.
-        pub async fn restore_data(
+        /// Verifies the staged database, merges the users and roles, and drops leases.
+        pub async fn prepare_database(
             &mut self,
-            request: impl tonic::IntoRequest<::messages::RestoreDataRequest>,
+            request: impl tonic::IntoRequest<::messages::PrepareDatabaseRequest>,
         ) -> std::result::Result<
-            tonic::Response<::messages::RestoreDataResponse>,
+            tonic::Response<::messages::PrepareDatabaseResponse>,
             tonic::Status,
         > {
             self.inner
@@ -1321,11 +1346,86 @@ pub mod node_client {
                 })?;
             let codec = crate::codec::AnswerCodec::default();
             let path = http::uri::PathAndQuery::from_static(
-                "/etcd_node.v1.Node/RestoreData",
+                "/etcd_node.v1.Node/PrepareDatabase",
             );
             let mut req = request.into_request();
             req.extensions_mut()
-                .insert(GrpcMethod::new("etcd_node.v1.Node", "RestoreData"));
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "PrepareDatabase"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Turns the prepared database into a member's data, and syncs it. The member may be running.
+        pub async fn build_data(
+            &mut self,
+            request: impl tonic::IntoRequest<::messages::BuildDataRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::RestoreResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/BuildData",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "BuildData"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Moves the built data into place. The member must have no data, and its unit must be stopped.
+        pub async fn install_data(
+            &mut self,
+            request: impl tonic::IntoRequest<::messages::InstallDataRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::InstallDataResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/InstallData",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "InstallData"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Deletes whatever is staged.
+        pub async fn discard_staged(
+            &mut self,
+            request: impl tonic::IntoRequest<::messages::Staging>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::RestoreResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/DiscardStaged",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "DiscardStaged"));
             self.inner.unary(req, path, codec).await
         }
         /// Finds the container engine that builds would use. Read-only. Fails with ENGINE_UNAVAILABLE and

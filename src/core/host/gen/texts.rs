@@ -54,6 +54,7 @@ impl Sent for proto::EtcdQuery {
         self.former_endpoint.make_printable();
         self.preferred_stem.make_printable();
         self.member_certificate_path.make_printable();
+        self.hash_revision.make_printable();
     }
 }
 impl Sent for proto::CaQuery {
@@ -72,63 +73,6 @@ impl Sent for proto::Failure {
         self.hint.make_printable();
         self.holder.make_printable();
         self.output.make_printable();
-    }
-}
-impl Sent for proto::stage_snapshot_request::Part {
-    fn make_printable(&mut self) {
-        match self {
-            Self::Header(value) => value.make_printable(),
-            Self::Chunk(value) => value.make_printable(),
-        }
-    }
-}
-impl Sent for proto::DownloadSnapshotRequest {
-    fn make_printable(&mut self) {
-        self.header.make_printable();
-        self.url.make_printable();
-        self.file_key.make_printable();
-        self.ca_pem.make_printable();
-    }
-}
-impl Sent for proto::StageHeader {
-    fn make_printable(&mut self) {
-        self.owner.make_printable();
-        self.id.make_printable();
-        self.path.make_printable();
-        self.sha256.make_printable();
-        self.user.make_printable();
-        self.group.make_printable();
-        self.data_path.make_printable();
-        self.binary.make_printable();
-        self.rules.make_printable();
-    }
-}
-impl Sent for proto::StageSnapshotResponse {
-    fn make_printable(&mut self) {
-        self.storage_version.make_printable();
-    }
-}
-impl Sent for proto::replay_deltas_request::Part {
-    fn make_printable(&mut self) {
-        match self {
-            Self::Header(value) => value.make_printable(),
-            Self::Chunk(value) => value.make_printable(),
-        }
-    }
-}
-impl Sent for proto::ReplayHeader {
-    fn make_printable(&mut self) {
-        self.staged.make_printable();
-        self.downloads.make_printable();
-    }
-}
-impl Sent for proto::ReplayDeltasResponse {
-    fn make_printable(&mut self) {
-        self.sha256.make_printable();
-    }
-}
-impl Sent for proto::RestoreDataResponse {
-    fn make_printable(&mut self) {
     }
 }
 impl Sent for proto::ReadSnapshotResponse {
@@ -154,6 +98,18 @@ impl Sent for proto::RunBackupScheduleResponse {
     fn make_printable(&mut self) {
         self.location.make_printable();
         self.warnings.make_printable();
+    }
+}
+impl Sent for proto::BackUpClusterResponse {
+    fn make_printable(&mut self) {
+        self.results.make_printable();
+    }
+}
+impl Sent for proto::ScheduleResult {
+    fn make_printable(&mut self) {
+        self.schedule.make_printable();
+        self.location.make_printable();
+        self.error.make_printable();
     }
 }
 impl Sent for proto::CompareSecretsResponse {
@@ -188,6 +144,10 @@ impl Sent for proto::StoredBackup {
         self.passed_restore_test.make_printable();
     }
 }
+impl Sent for proto::KeepSnapshotResponse {
+    fn make_printable(&mut self) {
+    }
+}
 impl Sent for proto::SnapshotSource {
     fn make_printable(&mut self) {
         self.node.make_printable();
@@ -210,18 +170,16 @@ impl Sent for proto::ReadCopiesResponse {
     fn make_printable(&mut self) {
         self.databases.make_printable();
         self.buckets.make_printable();
+        self.revoked.make_printable();
     }
 }
 impl Sent for proto::DatabaseFact {
     fn make_printable(&mut self) {
         self.path.make_printable();
         self.error.make_printable();
-        self.voters.make_printable();
-    }
-}
-impl Sent for proto::CopyDataResponse {
-    fn make_printable(&mut self) {
-        self.path.make_printable();
+        self.peer_urls.make_printable();
+        self.member_ids.make_printable();
+        self.log_error.make_printable();
     }
 }
 impl Sent for proto::Link {
@@ -704,6 +662,66 @@ impl Sent for proto::ReportEntry {
         self.facts_failure.make_printable();
         self.rbac.make_printable();
         self.rbac_failure.make_printable();
+    }
+}
+impl Sent for proto::Staging {
+    fn make_printable(&mut self) {
+        self.owner.make_printable();
+        self.id.make_printable();
+        self.data_path.make_printable();
+    }
+}
+impl Sent for proto::StageHeader {
+    fn make_printable(&mut self) {
+        self.staging.make_printable();
+        self.sha256.make_printable();
+    }
+}
+impl Sent for proto::stage_snapshot_request::Part {
+    fn make_printable(&mut self) {
+        match self {
+            Self::Header(value) => value.make_printable(),
+            Self::Chunk(value) => value.make_printable(),
+        }
+    }
+}
+impl Sent for proto::Download {
+    fn make_printable(&mut self) {
+        self.url.make_printable();
+        self.file_key.make_printable();
+    }
+}
+impl Sent for proto::RestoreResponse {
+    fn make_printable(&mut self) {
+    }
+}
+impl Sent for proto::replay_deltas_request::Part {
+    fn make_printable(&mut self) {
+        match self {
+            Self::Header(value) => value.make_printable(),
+            Self::Chunk(value) => value.make_printable(),
+            Self::Download(value) => value.make_printable(),
+        }
+    }
+}
+impl Sent for proto::ReplayHeader {
+    fn make_printable(&mut self) {
+        self.staging.make_printable();
+        self.ca_pem.make_printable();
+    }
+}
+impl Sent for proto::ReplayDeltasResponse {
+    fn make_printable(&mut self) {
+    }
+}
+impl Sent for proto::PrepareDatabaseResponse {
+    fn make_printable(&mut self) {
+        self.storage_version.make_printable();
+    }
+}
+impl Sent for proto::InstallDataResponse {
+    fn make_printable(&mut self) {
+        self.previous_path.make_printable();
     }
 }
 impl Sent for proto::LockResponse {

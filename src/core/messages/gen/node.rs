@@ -154,6 +154,9 @@ pub struct EtcdQuery {
     /// The endpoint is a peer URL, which reports only the IDs, the version and the member list.
     #[prost(bool, tag = "12")]
     pub is_peer_url: bool,
+    /// Also hash the keys at this revision, or at the current one for 0.
+    #[prost(int64, optional, tag = "13")]
+    pub hash_revision: ::core::option::Option<i64>,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -405,170 +408,6 @@ impl Outcome {
     }
 }
 #[allow(clippy::all)]
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct StageSnapshotRequest {
-    #[prost(oneof = "stage_snapshot_request::Part", tags = "1, 2")]
-    pub part: ::core::option::Option<stage_snapshot_request::Part>,
-}
-/// Nested message and enum types in `StageSnapshotRequest`.
-pub mod stage_snapshot_request {
-    #[allow(clippy::all)]
-    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
-    pub enum Part {
-        #[prost(message, tag = "1")]
-        Header(super::StageHeader),
-        #[prost(bytes, tag = "2")]
-        Chunk(::prost::bytes::Bytes),
-    }
-}
-#[allow(clippy::all)]
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct DownloadSnapshotRequest {
-    #[prost(message, optional, tag = "1")]
-    pub header: ::core::option::Option<StageHeader>,
-    /// A presigned URL of the backup. Secret.
-    #[prost(string, tag = "2")]
-    pub url: ::prost::alloc::string::String,
-    /// The age file key of this one backup. Secret.
-    #[prost(bytes = "vec", tag = "3")]
-    pub file_key: ::prost::alloc::vec::Vec<u8>,
-    /// CA certificates to trust in addition to the system's, in PEM. May be empty.
-    #[prost(string, tag = "4")]
-    pub ca_pem: ::prost::alloc::string::String,
-}
-#[allow(clippy::all)]
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct StageHeader {
-    #[prost(string, tag = "1")]
-    pub owner: ::prost::alloc::string::String,
-    #[prost(string, tag = "2")]
-    pub id: ::prost::alloc::string::String,
-    /// The destination, in a directory that root owns.
-    #[prost(string, tag = "3")]
-    pub path: ::prost::alloc::string::String,
-    /// SHA-256 of the database in hex, as etcd appends it to a snapshot. If empty, only the appended
-    /// checksum is verified.
-    #[prost(string, tag = "4")]
-    pub sha256: ::prost::alloc::string::String,
-    /// The user and group that must be able to read the snapshot.
-    #[prost(string, tag = "5")]
-    pub user: ::prost::alloc::string::String,
-    #[prost(string, tag = "6")]
-    pub group: ::prost::alloc::string::String,
-    /// The future data directory, whose file system must have enough free space.
-    #[prost(string, tag = "7")]
-    pub data_path: ::prost::alloc::string::String,
-    /// The etcdutl that verifies the snapshot, as `user`. If empty, this check is skipped, and the
-    /// comparison of the content with its appended checksum may be left to the restore.
-    #[prost(string, tag = "8")]
-    pub binary: ::prost::alloc::string::String,
-    /// Users and roles to put in place of those in the snapshot, as ReadRules returns them. Secret.
-    #[prost(string, tag = "9")]
-    pub rules: ::prost::alloc::string::String,
-}
-#[allow(clippy::all)]
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct StageSnapshotResponse {
-    #[prost(enumeration = "Outcome", tag = "1")]
-    pub outcome: i32,
-    /// The snapshot's storage version, which etcdutl reports since 3.6.
-    #[prost(string, tag = "2")]
-    pub storage_version: ::prost::alloc::string::String,
-    /// Whether authentication is enabled in the snapshot. False if that cannot be determined.
-    #[prost(bool, tag = "25")]
-    pub has_authentication: bool,
-}
-#[allow(clippy::all)]
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct ReplayDeltasRequest {
-    #[prost(oneof = "replay_deltas_request::Part", tags = "1, 2")]
-    pub part: ::core::option::Option<replay_deltas_request::Part>,
-}
-/// Nested message and enum types in `ReplayDeltasRequest`.
-pub mod replay_deltas_request {
-    #[allow(clippy::all)]
-    #[derive(Clone, PartialEq, ::prost::Oneof)]
-    pub enum Part {
-        #[prost(message, tag = "1")]
-        Header(super::ReplayHeader),
-        #[prost(bytes, tag = "2")]
-        Chunk(::prost::alloc::vec::Vec<u8>),
-    }
-}
-#[allow(clippy::all)]
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct ReplayHeader {
-    /// The snapshot that StageSnapshot stored.
-    #[prost(message, optional, tag = "1")]
-    pub staged: ::core::option::Option<StageHeader>,
-    /// The last revision to apply.
-    #[prost(int64, tag = "2")]
-    pub revision: i64,
-    /// The deltas that the host downloads, in order, instead of receiving chunks. Only the first has
-    /// `ca_pem`, and none has `header`.
-    #[prost(message, repeated, tag = "3")]
-    pub downloads: ::prost::alloc::vec::Vec<DownloadSnapshotRequest>,
-}
-#[allow(clippy::all)]
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ReplayDeltasResponse {
-    /// Size and SHA-256 in hex of the resulting database, which are the same on all hosts.
-    #[prost(uint64, tag = "1")]
-    pub size: u64,
-    #[prost(string, tag = "2")]
-    pub sha256: ::prost::alloc::string::String,
-}
-#[allow(clippy::all)]
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct RestoreDataRequest {
-    #[prost(string, tag = "1")]
-    pub owner: ::prost::alloc::string::String,
-    /// One of the owner's data directories, which must not have a WAL yet.
-    #[prost(string, tag = "2")]
-    pub path: ::prost::alloc::string::String,
-    #[prost(string, tag = "3")]
-    pub unit: ::prost::alloc::string::String,
-    /// The snapshot that StageSnapshot stored.
-    #[prost(string, tag = "4")]
-    pub snapshot: ::prost::alloc::string::String,
-    /// The etcdutl of the version that will run on the data.
-    #[prost(string, tag = "5")]
-    pub binary: ::prost::alloc::string::String,
-    #[prost(string, tag = "6")]
-    pub user: ::prost::alloc::string::String,
-    #[prost(string, tag = "7")]
-    pub group: ::prost::alloc::string::String,
-    /// The member's name, `initial-cluster`, `initial-cluster-token` and peer URL.
-    #[prost(string, tag = "8")]
-    pub member: ::prost::alloc::string::String,
-    #[prost(string, tag = "9")]
-    pub initial_cluster: ::prost::alloc::string::String,
-    #[prost(string, tag = "10")]
-    pub token: ::prost::alloc::string::String,
-    #[prost(string, tag = "11")]
-    pub peer_url: ::prost::alloc::string::String,
-    /// Added to the revision of the snapshot; the same on all members.
-    #[prost(int64, tag = "12")]
-    pub revision_bump: i64,
-    /// The WAL directory, inside another of the owner's data directories. If empty, the WAL stays with
-    /// the data.
-    #[prost(string, tag = "13")]
-    pub wal_path: ::prost::alloc::string::String,
-    /// Only builds the new data beside the member's, which may still be running.
-    #[prost(bool, tag = "14")]
-    pub prepares: bool,
-    /// Where SetDataAside has since moved the data directory, and then that of a separate WAL. The prepared
-    /// data is taken from there. If empty, it is built now.
-    #[prost(string, repeated, tag = "15")]
-    pub prepared_in: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-}
-#[allow(clippy::all)]
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct RestoreDataResponse {
-    #[prost(enumeration = "Outcome", tag = "1")]
-    pub outcome: i32,
-}
-#[allow(clippy::all)]
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ReadSnapshotRequest {
     #[prost(string, tag = "1")]
@@ -638,6 +477,32 @@ pub struct RunBackupScheduleResponse {
     /// Problems that did not prevent the backup.
     #[prost(string, repeated, tag = "2")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct BackUpClusterRequest {
+    #[prost(string, tag = "1")]
+    pub cluster_id: ::prost::alloc::string::String,
+    /// The schedules for which another host has taken the backup.
+    #[prost(string, repeated, tag = "2")]
+    pub skipped: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct BackUpClusterResponse {
+    #[prost(message, repeated, tag = "1")]
+    pub results: ::prost::alloc::vec::Vec<ScheduleResult>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ScheduleResult {
+    #[prost(string, tag = "1")]
+    pub schedule: ::prost::alloc::string::String,
+    /// The backup's URL, or its path on this host. Empty after a failure.
+    #[prost(string, tag = "2")]
+    pub location: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub error: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -752,11 +617,22 @@ pub struct StoredBackup {
 pub struct KeepSnapshotRequest {
     #[prost(message, optional, tag = "1")]
     pub source: ::core::option::Option<ReadSnapshotRequest>,
-    #[prost(message, optional, tag = "2")]
-    pub header: ::core::option::Option<StageHeader>,
-    /// The path prefix of the earlier snapshots to delete.
+    #[prost(string, tag = "2")]
+    pub owner: ::prost::alloc::string::String,
     #[prost(string, tag = "3")]
+    pub id: ::prost::alloc::string::String,
+    /// The destination, in a directory that root owns.
+    #[prost(string, tag = "4")]
+    pub path: ::prost::alloc::string::String,
+    /// The path prefix of the earlier snapshots to delete.
+    #[prost(string, tag = "5")]
     pub former: ::prost::alloc::string::String,
+}
+#[allow(clippy::all)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct KeepSnapshotResponse {
+    #[prost(enumeration = "Outcome", tag = "1")]
+    pub outcome: i32,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -845,6 +721,15 @@ pub struct ReadCopiesResponse {
     /// One `BucketCopy` for each schedule, as JSON.
     #[prost(string, repeated, tag = "2")]
     pub buckets: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Whether a revocation list is stored beside any of those databases, and the serial numbers in
+    /// all of them.
+    #[prost(bool, tag = "3")]
+    pub has_revocation_list: bool,
+    #[prost(uint64, repeated, tag = "5")]
+    pub revoked: ::prost::alloc::vec::Vec<u64>,
+    /// Whether an unfinished restore has built data that is ready to be installed.
+    #[prost(bool, tag = "4")]
+    pub has_built_data: bool,
 }
 /// What a data directory's database file has. The write-ahead log may have more.
 #[allow(clippy::all)]
@@ -863,36 +748,18 @@ pub struct DatabaseFact {
     pub raft_index: u64,
     #[prost(uint64, tag = "5")]
     pub size_bytes: u64,
-    /// The peer URLs of the voters.
+    /// The peer URLs of the members.
     #[prost(string, repeated, tag = "6")]
-    pub voters: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-}
-#[allow(clippy::all)]
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct CopyDataRequest {
-    #[prost(string, tag = "1")]
-    pub owner: ::prost::alloc::string::String,
-    #[prost(string, tag = "2")]
-    pub unit: ::prost::alloc::string::String,
-    /// One of the owner's data directories.
-    #[prost(string, tag = "3")]
-    pub path: ::prost::alloc::string::String,
-    /// The WAL directory, if it is separate.
-    #[prost(string, tag = "4")]
-    pub wal_path: ::prost::alloc::string::String,
-    /// Ends the name of the copy. May contain letters, digits and hyphens.
-    #[prost(string, tag = "5")]
-    pub label: ::prost::alloc::string::String,
-    #[prost(int64, tag = "6")]
-    pub now_ms: i64,
-}
-#[allow(clippy::all)]
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct CopyDataResponse {
-    #[prost(enumeration = "Outcome", tag = "1")]
-    pub outcome: i32,
-    #[prost(string, tag = "2")]
-    pub path: ::prost::alloc::string::String,
+    pub peer_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The IDs of the members, and of those that were removed.
+    #[prost(uint64, repeated, tag = "7")]
+    pub member_ids: ::prost::alloc::vec::Vec<u64>,
+    /// When the file was last written.
+    #[prost(int64, tag = "8")]
+    pub modified_ms: i64,
+    /// Why a recovery could not apply the log to it; empty if none has failed.
+    #[prost(string, tag = "9")]
+    pub log_error: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -1701,8 +1568,8 @@ pub struct EtcdFact {
     /// The target version of a downgrade in progress, such as 3.6.0; otherwise empty.
     #[prost(string, tag = "23")]
     pub downgrade_target: ::prost::alloc::string::String,
-    /// Revision, compact revision and hash of the key-value store. Only set during a CORRUPT alarm,
-    /// which blocks all writes.
+    /// Revision, compact revision and hash of the key-value store. Only set on request, and during a
+    /// CORRUPT alarm, which blocks all writes.
     #[prost(string, optional, tag = "25")]
     pub data_hash: ::core::option::Option<::prost::alloc::string::String>,
     /// The 90th percentile of WAL fsync latency during the observation, if it was measured.
@@ -3029,6 +2896,225 @@ pub struct ReportEntry {
     pub rbac: ::core::option::Option<ReadRbacResponse>,
     #[prost(message, optional, tag = "6")]
     pub rbac_failure: ::core::option::Option<Failure>,
+}
+/// Identifies the private directory in which a member's new data is built. The helper chooses its
+/// place, on the file system of the data.
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Staging {
+    #[prost(string, tag = "1")]
+    pub owner: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub id: ::prost::alloc::string::String,
+    /// The member's data directory, which need not exist yet.
+    #[prost(string, tag = "3")]
+    pub data_path: ::prost::alloc::string::String,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StageHeader {
+    #[prost(message, optional, tag = "1")]
+    pub staging: ::core::option::Option<Staging>,
+    /// SHA-256 of the database in hex, as etcd appends it to a snapshot. If empty, only the appended
+    /// checksum is verified.
+    #[prost(string, tag = "2")]
+    pub sha256: ::prost::alloc::string::String,
+    /// The expected size, for which there must be room.
+    #[prost(uint64, tag = "3")]
+    pub size_bytes: u64,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StageSnapshotRequest {
+    #[prost(oneof = "stage_snapshot_request::Part", tags = "1, 2")]
+    pub part: ::core::option::Option<stage_snapshot_request::Part>,
+}
+/// Nested message and enum types in `StageSnapshotRequest`.
+pub mod stage_snapshot_request {
+    #[allow(clippy::all)]
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Part {
+        #[prost(message, tag = "1")]
+        Header(super::StageHeader),
+        #[prost(bytes, tag = "2")]
+        Chunk(::prost::bytes::Bytes),
+    }
+}
+/// The permission to read one encrypted object.
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Download {
+    /// A presigned URL. Secret.
+    #[prost(string, tag = "1")]
+    pub url: ::prost::alloc::string::String,
+    /// The age file key of this one object. Secret.
+    #[prost(bytes = "vec", tag = "2")]
+    pub file_key: ::prost::alloc::vec::Vec<u8>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DownloadSnapshotRequest {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<StageHeader>,
+    #[prost(message, optional, tag = "2")]
+    pub download: ::core::option::Option<Download>,
+    /// CA certificates to trust in addition to the system's, in PEM. May be empty.
+    #[prost(string, tag = "3")]
+    pub ca_pem: ::prost::alloc::string::String,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StageMemberRequest {
+    #[prost(message, optional, tag = "1")]
+    pub staging: ::core::option::Option<Staging>,
+    #[prost(string, tag = "2")]
+    pub unit: ::prost::alloc::string::String,
+    /// The WAL directory, if it is separate.
+    #[prost(string, tag = "3")]
+    pub wal_path: ::prost::alloc::string::String,
+    /// The etcd that replays the log, and the user and group to run it as.
+    #[prost(string, tag = "4")]
+    pub binary: ::prost::alloc::string::String,
+    #[prost(string, tag = "5")]
+    pub user: ::prost::alloc::string::String,
+    #[prost(string, tag = "6")]
+    pub group: ::prost::alloc::string::String,
+    /// Only checks that there is room. Otherwise, the unit must be stopped.
+    #[prost(bool, tag = "7")]
+    pub only_checks: bool,
+}
+#[allow(clippy::all)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RestoreResponse {
+    #[prost(enumeration = "Outcome", tag = "1")]
+    pub outcome: i32,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReplayDeltasRequest {
+    #[prost(oneof = "replay_deltas_request::Part", tags = "1, 2, 3")]
+    pub part: ::core::option::Option<replay_deltas_request::Part>,
+}
+/// Nested message and enum types in `ReplayDeltasRequest`.
+pub mod replay_deltas_request {
+    #[allow(clippy::all)]
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Part {
+        #[prost(message, tag = "1")]
+        Header(super::ReplayHeader),
+        /// A part of the decrypted deltas.
+        #[prost(bytes, tag = "2")]
+        Chunk(::prost::alloc::vec::Vec<u8>),
+        /// The next delta, which the host requests at once.
+        #[prost(message, tag = "3")]
+        Download(super::Download),
+    }
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReplayHeader {
+    #[prost(message, optional, tag = "1")]
+    pub staging: ::core::option::Option<Staging>,
+    /// The last revision to apply.
+    #[prost(int64, tag = "2")]
+    pub revision: i64,
+    /// A larger result is rewritten without its history.
+    #[prost(uint64, tag = "3")]
+    pub max_bytes: u64,
+    /// As in DownloadSnapshotRequest.
+    #[prost(string, tag = "4")]
+    pub ca_pem: ::prost::alloc::string::String,
+}
+/// One `download` has been read, so the host has room for another.
+#[allow(clippy::all)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReplayDeltasResponse {}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PrepareDatabaseRequest {
+    #[prost(message, optional, tag = "1")]
+    pub staging: ::core::option::Option<Staging>,
+    /// Users and roles to put in place of those in the database, as ReadRules returns them. Secret.
+    #[prost(string, tag = "2")]
+    pub rules: ::prost::alloc::string::String,
+    /// The leases with at most this TTL are dropped, with their keys. If unset, all stay.
+    #[prost(int64, optional, tag = "3")]
+    pub max_lease_ttl_s: ::core::option::Option<i64>,
+}
+/// The same on all hosts.
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PrepareDatabaseResponse {
+    /// The revision, the size and a CRC of the staged database.
+    #[prost(int64, tag = "1")]
+    pub revision: i64,
+    #[prost(uint64, tag = "2")]
+    pub size_bytes: u64,
+    #[prost(uint64, tag = "3")]
+    pub checksum: u64,
+    /// Its storage version, which etcd records since 3.6.
+    #[prost(string, tag = "4")]
+    pub storage_version: ::prost::alloc::string::String,
+    /// Whether authentication is enabled in the result.
+    #[prost(bool, tag = "5")]
+    pub has_authentication: bool,
+    #[prost(uint64, tag = "6")]
+    pub dropped_leases: u64,
+    #[prost(uint64, tag = "7")]
+    pub dropped_keys: u64,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct BuildDataRequest {
+    #[prost(message, optional, tag = "1")]
+    pub staging: ::core::option::Option<Staging>,
+    /// The etcdutl of the version that will run on the data, and the member's user and group.
+    #[prost(string, tag = "2")]
+    pub binary: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub user: ::prost::alloc::string::String,
+    #[prost(string, tag = "4")]
+    pub group: ::prost::alloc::string::String,
+    /// The member's name, `initial-cluster`, `initial-cluster-token` and peer URL.
+    #[prost(string, tag = "5")]
+    pub member: ::prost::alloc::string::String,
+    #[prost(string, tag = "6")]
+    pub initial_cluster: ::prost::alloc::string::String,
+    #[prost(string, tag = "7")]
+    pub token: ::prost::alloc::string::String,
+    #[prost(string, tag = "8")]
+    pub peer_url: ::prost::alloc::string::String,
+    /// Added to the revision of the database; the same on all members.
+    #[prost(int64, tag = "9")]
+    pub revision_bump: i64,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct InstallDataRequest {
+    #[prost(message, optional, tag = "1")]
+    pub staging: ::core::option::Option<Staging>,
+    #[prost(string, tag = "2")]
+    pub unit: ::prost::alloc::string::String,
+    /// The token that the data was built with.
+    #[prost(string, tag = "3")]
+    pub token: ::prost::alloc::string::String,
+    #[prost(string, tag = "4")]
+    pub user: ::prost::alloc::string::String,
+    #[prost(string, tag = "5")]
+    pub group: ::prost::alloc::string::String,
+    /// The WAL directory, inside another of the owner's data directories. If empty, the WAL stays with
+    /// the data.
+    #[prost(string, tag = "6")]
+    pub wal_path: ::prost::alloc::string::String,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct InstallDataResponse {
+    #[prost(enumeration = "Outcome", tag = "1")]
+    pub outcome: i32,
+    /// Where the previous data is now, if it had to leave its file system to make room.
+    #[prost(string, tag = "2")]
+    pub previous_path: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

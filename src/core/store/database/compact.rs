@@ -11,10 +11,9 @@ use std::{
 };
 
 use aws_lc_rs::digest::{SHA256, digest};
-use prost::Message;
 
 use super::{
-    bolt::{Appender, Database},
+    bolt::{Appender, Database, WithoutChecksum},
     chain::ReplayError,
     mvcc::{COMPACTED, KEYS, KeyOnly, META, is_put, record_key, revision_of},
     replay::{Replayed, replay_reporting},
@@ -31,23 +30,42 @@ pub fn recover(
     target: i64,
     report: impl Fn(i64),
 ) -> Result<Replayed, ReplayError> {
-    // The compaction discards that file, so it needs no checksum.
-    drop(replay_reporting(path, deltas, target, report)?);
-    let part = path.with_added_extension("part");
-    let _ = fs::remove_file(&part);
-    let compacted =
-        compact(path, &part, target).and_then(|done| fs::rename(&part, path).map(|()| done));
-    let (size, sha256) = compacted.inspect_err(|_| drop(fs::remove_file(&part)))?;
+    replay_reporting(path, deltas, target, report)?;
+    let (size, sha256) = compact(path, target)?.append_checksum()?;
     Ok(Replayed { size, sha256 })
 }
 
-fn compact(path: &Path, to: &Path, revision: i64) -> io::Result<(u64, String)> {
+/// Like [`recover`], for a restore, which needs no checksum. etcd compacts the history itself when
+/// it starts, but its file does not shrink. So the copy, which needs space and time, is written
+/// only if the file has grown beyond `max_bytes`.
+pub fn advance(
+    path: &Path,
+    deltas: impl BufRead,
+    target: i64,
+    max_bytes: u64,
+    report: impl Fn(i64),
+) -> Result<(), ReplayError> {
+    if replay_reporting(path, deltas, target, report)?.size_bytes() > max_bytes {
+        compact(path, target)?;
+    }
+    Ok(())
+}
+
+fn compact(path: &Path, revision: i64) -> io::Result<WithoutChecksum> {
+    let part = path.with_added_extension("part");
+    let _ = fs::remove_file(&part);
+    let compacted =
+        write_copy(path, &part, revision).and_then(|done| fs::rename(&part, path).map(|()| done));
+    compacted.inspect_err(|_| drop(fs::remove_file(&part)))
+}
+
+fn write_copy(path: &Path, to: &Path, revision: i64) -> io::Result<WithoutChecksum> {
     let source = Database::open(path)?;
     let original = fs::metadata(path)?;
     let file =
         File::options().read(true).write(true).create_new(true).mode(original.mode()).open(to)?;
     fchown(&file, Some(original.uid()), Some(original.gid()))?;
-    let mut copy = source.empty_copy(file)?;
+    let mut copy = source.empty_copy(file);
     let mut is_live = live_records(&source, revision)?;
     let names = source.names();
     let mut buckets = Vec::new();
@@ -67,7 +85,7 @@ fn compact(path: &Path, to: &Path, revision: i64) -> io::Result<(u64, String)> {
         }
         buckets.push((name.as_slice(), bucket));
     }
-    copy.commit(buckets)?.append_checksum()
+    copy.commit(buckets)
 }
 
 /// For each record, newest first, whether it is the last change of a key that exists. Deletions at
@@ -83,8 +101,8 @@ fn live_records(database: &Database, revision: i64) -> io::Result<Vec<bool>> {
         let mut seen = HashSet::with_capacity(is_live.len().min(KEYS_PER_PASS));
         let mut index = 0;
         database.visit_backwards(KEYS, |_, record| {
-            // etcdutl reports a record that cannot be decoded.
-            if let Ok(KeyOnly { key }) = KeyOnly::decode(record) {
+            // A restore reports a record that cannot be decoded.
+            if let Ok(KeyOnly { key, .. }) = KeyOnly::of(record) {
                 let hash = u128::from_le_bytes(
                     *digest(&SHA256, &key).as_ref().first_chunk().expect("32 bytes"),
                 );

@@ -7,13 +7,16 @@ mod compact;
 pub mod line;
 pub mod mvcc;
 mod replay;
+mod restore;
 mod rules;
 mod select;
 mod summary;
+pub mod wal;
 
 pub use bolt::Database;
 pub use chain::ReplayError;
-pub use compact::recover;
+pub use compact::{advance, recover};
 pub use replay::{Replayed, replay};
+pub use restore::{Dropped, Prepared};
 pub use select::{Selection, changes};
 pub use summary::Summary;

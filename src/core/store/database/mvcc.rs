@@ -4,14 +4,26 @@ use std::io;
 
 use prost::Message;
 
-use super::bolt::Database;
+use super::bolt::{Database, corrupt};
 
 /// The bucket with the changes of all keys.
 pub const KEYS: &[u8] = b"key";
 pub(super) const LEASES: &[u8] = b"lease";
 pub(super) const META: &[u8] = b"meta";
+/// The key in that bucket that holds the revision up to which etcd compacts when it starts.
+pub(super) const SCHEDULED_COMPACTION: &[u8] = b"scheduledCompactRev";
 /// The keys in that bucket that hold the revision of the last compaction.
-pub(super) const COMPACTED: [&[u8]; 2] = [b"finishedCompactRev", b"scheduledCompactRev"];
+pub(super) const COMPACTED: [&[u8]; 2] = [b"finishedCompactRev", SCHEDULED_COMPACTION];
+pub(super) const ALARMS: &[u8] = b"alarm";
+
+/// `leasepb.Lease`, without a checkpoint.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Lease {
+    #[prost(int64, tag = "1")]
+    pub(super) id: i64,
+    #[prost(int64, tag = "2")]
+    pub(super) ttl_s: i64,
+}
 
 /// `mvccpb.KeyValue`. A deletion has only the key.
 #[derive(Clone, PartialEq, Message)]
@@ -36,11 +48,19 @@ impl KeyValue {
     }
 }
 
-/// The start of `mvccpb.KeyValue`.
+/// `mvccpb.KeyValue` without its value, which is not copied.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct KeyOnly {
     #[prost(bytes = "vec", tag = "1")]
     pub(super) key: Vec<u8>,
+    #[prost(int64, tag = "6")]
+    pub(super) lease: i64,
+}
+
+impl KeyOnly {
+    pub(super) fn of(record: &[u8]) -> io::Result<Self> {
+        Self::decode(record).map_err(|_| corrupt("a record cannot be decoded"))
+    }
 }
 
 /// The key of a record: revision, `_`, position, and `t` for a deletion (`revision.go`).
@@ -52,6 +72,12 @@ pub(super) fn record_key(revision: i64, index: i64, is_deletion: bool) -> Vec<u8
 /// Whether the key of a record is that of a put.
 pub(super) fn is_put(key: &[u8]) -> bool {
     key.len() == 2 * size_of::<i64>() + 1
+}
+
+/// Whether this is the key of a put or of a deletion.
+pub(super) fn is_record_key(key: &[u8]) -> bool {
+    let put = if is_put(key) { key } else { key.strip_suffix(b"t").unwrap_or_default() };
+    is_put(put) && put[size_of::<i64>()] == b'_'
 }
 
 /// The revision in the key of a record.

@@ -14,20 +14,11 @@ use prost::Message;
 use super::{
     bolt::{Appender, Database, WithoutChecksum},
     chain::{Chain, Next, ReplayError},
-    mvcc::{KEYS, LEASES, record_key},
+    mvcc::{KEYS, LEASES, Lease, record_key},
 };
 
 /// The TTL of a lease that ended before its delta was saved.
 const UNKNOWN_TTL_S: i64 = 60;
-
-/// `leasepb.Lease`, without a checkpoint.
-#[derive(Clone, PartialEq, Message)]
-struct Lease {
-    #[prost(int64, tag = "1")]
-    id: i64,
-    #[prost(int64, tag = "2")]
-    ttl_s: i64,
-}
 
 /// The resulting snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,7 +4,10 @@ use std::{collections::BTreeMap, io};
 
 use formats::backup::access::Rules;
 
-use super::bolt::{Appender, Database};
+use super::{
+    bolt::{Appender, Database},
+    mvcc::ALARMS,
+};
 
 const BUCKETS: [&str; 3] = ["auth", "authRoles", "authUsers"];
 
@@ -35,8 +38,8 @@ impl Database {
     /// neither keeps its bytes.
     pub fn prepare_for_manual_use(mut self, disables_auth: bool) -> io::Result<()> {
         let mut changed = Vec::new();
-        if !self.read(b"alarm")?.is_empty() {
-            changed.push((b"alarm".as_slice(), Appender::empty()));
+        if !self.read(ALARMS)?.is_empty() {
+            changed.push((ALARMS, Appender::empty()));
         }
         if disables_auth && self.rules()?.is_enabled {
             let mut settings = self.read(b"auth")?;
@@ -46,21 +49,19 @@ impl Database {
         if changed.is_empty() { Ok(()) } else { self.commit(changed)?.append_checksum().map(drop) }
     }
 
-    /// Puts `rules` into a snapshot, if they [replace](Rules::replace) its own.
-    pub fn carry_over(mut self, rules: &Rules) -> io::Result<()> {
-        if !rules.replace(&self.rules()?) {
-            return Ok(());
-        }
+    /// The buckets that hold `rules`, for [`Self::commit`].
+    pub(super) fn write_rules(
+        &mut self,
+        rules: &Rules,
+    ) -> io::Result<Vec<(&'static [u8], Appender)>> {
         let mut changed = Vec::new();
         for name in BUCKETS {
-            let content = rules.buckets.get(name).ok_or(io::ErrorKind::InvalidData)?.iter();
+            let content = rules.buckets.get(name).ok_or(io::ErrorKind::InvalidInput)?.iter();
             let content: Result<_, hex::FromHexError> =
                 content.map(|(key, value)| Ok((hex::decode(key)?, hex::decode(value)?))).collect();
-            changed.push((
-                name.as_bytes(),
-                Appender::of(&mut self, content.map_err(io::Error::other)?)?,
-            ));
+            changed
+                .push((name.as_bytes(), Appender::of(self, content.map_err(io::Error::other)?)?));
         }
-        self.commit(changed)?.append_checksum().map(drop)
+        Ok(changed)
     }
 }

@@ -39,7 +39,7 @@ impl Selection {
         database.visit(KEYS, &mut |position, record| {
             read_bytes += record.len() as u64;
             report(read_bytes);
-            let KeyOnly { key } = KeyOnly::decode(record.as_slice()).map_err(undecodable)?;
+            let key = KeyOnly::of(&record)?.key;
             if is_selected(&key) {
                 let pair = KeyValue::decode(record.as_slice()).map_err(undecodable)?;
                 selection.set(key, is_put(&position).then(|| stored(pair)));

@@ -1,6 +1,6 @@
 //! The facts that distinguish two copies of a cluster's data.
 
-use std::{io, ops::ControlFlow};
+use std::{collections::BTreeSet, io, ops::ControlFlow};
 
 use serde_json::Value;
 
@@ -15,8 +15,11 @@ pub struct Summary {
     pub raft_index: u64,
     /// The size without the space that etcd has preallocated.
     pub size_bytes: u64,
-    /// The sorted peer URLs of the voters.
-    pub voters: Vec<String>,
+    /// The sorted peer URLs of the members. That includes learners, because etcd up to 3.5.19 does
+    /// not record their promotion.
+    pub peer_urls: Vec<String>,
+    /// The sorted IDs of the members, and of those that were removed.
+    pub member_ids: Vec<u64>,
 }
 
 impl Database {
@@ -30,21 +33,25 @@ impl Database {
         })?;
         let meta = self.read(mvcc::META)?;
         let index = meta.get(b"consistent_index".as_slice()).and_then(|bytes| bytes.first_chunk());
-        let mut voters = Vec::new();
+        let members = self.read(b"members")?;
+        let mut peer_urls = Vec::new();
         // Each is a `membership.Member` in JSON.
-        for member in self.read(b"members")?.values() {
+        for member in members.values() {
             let member: Value = serde_json::from_slice(member)?;
-            if member["isLearner"] != true {
-                let urls = member["peerURLs"].as_array().into_iter().flatten();
-                voters.extend(urls.filter_map(Value::as_str).map(str::to_owned));
-            }
+            let urls = member["peerURLs"].as_array().into_iter().flatten();
+            peer_urls.extend(urls.filter_map(Value::as_str).map(str::to_owned));
         }
-        voters.sort();
+        peer_urls.sort();
+        let mut member_ids = BTreeSet::new();
+        for id in members.keys().chain(self.read(b"members_removed")?.keys()) {
+            member_ids.extend(u64::from_str_radix(&String::from_utf8_lossy(id), 16));
+        }
         Ok(Summary {
             revision,
             raft_index: index.map_or(0, |bytes| u64::from_be_bytes(*bytes)),
             size_bytes: self.size_bytes(),
-            voters,
+            peer_urls,
+            member_ids: member_ids.into_iter().collect(),
         })
     }
 }

@@ -1,4 +1,4 @@
-//! Downloads one backup without credentials or an identity: from a presigned URL, with its file
+//! Downloads backups without credentials or an identity: each from a presigned URL, with its file
 //! key.
 
 use std::time::Duration;
@@ -38,18 +38,27 @@ fn broken(error: reqwest::Error) -> Error {
     unavailable(chain(&error.without_url()))
 }
 
-impl Download {
-    /// Sends the request.
-    pub async fn start(link: &Link) -> Result<Self, Error> {
-        let client = web::client(READ_TIMEOUT, link.ca_pem.as_deref());
-        let client = client.map_err(|error| unavailable(chain(&error)))?;
-        let response = client.get(&link.url).send().await.map_err(broken)?;
+/// An HTTP client, whose clones share their connections.
+#[derive(Clone)]
+pub struct Downloader(reqwest::Client);
+
+impl Downloader {
+    /// `ca_pem` is as in [`Link`].
+    pub fn new(ca_pem: Option<&str>) -> Result<Self, Error> {
+        web::client(READ_TIMEOUT, ca_pem).map(Self).map_err(|error| unavailable(chain(&error)))
+    }
+
+    /// Sends the request for a presigned URL.
+    pub async fn start(&self, url: &str) -> Result<Download, Error> {
+        let response = self.0.get(url).send().await.map_err(broken)?;
         match response.status() {
-            reqwest::StatusCode::OK => Ok(Self(response)),
+            reqwest::StatusCode::OK => Ok(Download(response)),
             status => Err(unavailable(format!("the server returned {status}"))),
         }
     }
+}
 
+impl Download {
     /// Passes the decrypted and decompressed content to `sink`, on a thread that may block, until
     /// `sink` returns `false`. The error is [`ErrorKind::Damaged`] only if the object itself is
     /// corrupt.

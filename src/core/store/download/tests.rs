@@ -13,7 +13,7 @@ async fn download(cloud: &Cloud, key: &FileKey) -> Result<Vec<u8>, Error> {
     let url = format!("{}/acme/a?X-Amz-Signature=hunter2", cloud.endpoint());
     let (sender, chunks) = mpsc::channel();
     let sink = move |chunk| sender.send(chunk).is_ok();
-    let download = Download::start(&Link { url, ca_pem: None }).await?;
+    let download = Downloader::new(None)?.start(&url).await?;
     download.decrypt(key.clone(), sink).await?;
     Ok(chunks.try_iter().flatten().collect())
 }

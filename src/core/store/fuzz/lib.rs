@@ -78,6 +78,7 @@ pub fn read(snapshot: &[u8], deltas: &[u8], target: i64) {
     let Ok(database) = Database::open(file.path()) else { return };
     let _ = database.summary();
     let _ = database.rules();
+    let _ = Database::open(file_with(snapshot).path()).and_then(|copy| copy.prepare(None, Some(600)));
     if let Ok(mut selection) = Selection::of_snapshot(&database, |_| true, |_| {}) {
         let _ = selection.advance(&database, deltas, target, |_| true, |_| {});
     }

@@ -102,6 +102,9 @@ fn broken_rule(evidence: Evidence<'_>, step: &Step) -> Option<&'static str> {
         Step::RestoreMembers { nodes, .. } => {
             recovery::restore_at_creation(desired, observed, nodes)
         }
+        Step::SetOldDataAside { .. } => {
+            desired.restore.is_none().then_some("the configuration requests no restore")
+        }
         Step::ForceNewCluster { node } => recovery::force_new_cluster(desired, observed, node),
 
         // These stop no member and change neither data nor membership.

@@ -29,7 +29,10 @@ pub use apply::failed_start::{discard_data, start_hints};
 pub use apply::final_snapshot::{earlier_final_snapshot, needs_new_final_snapshot};
 pub use apply::notes::{Note, Notes};
 pub use apply::records::updated_records;
-pub use apply::restore::{Build, NodeRestore, restored_rules};
+pub use apply::restore::{
+    NodeRestore, Previous, directories_with_rules, diverged_members, nodes_to_back_up,
+    restored_rules,
+};
 pub use apply::rollout::Rollout;
 pub use apply::route::{Handover, Route};
 pub use apply::run::{Run, awaits_rejoin, transient_fault};
@@ -42,7 +45,6 @@ pub use formats::pki::role::{Role, common_name, is_scope, may_have};
 pub use phases::members::join_members::without_data;
 pub use phases::members::move_leader::{limits_shutdown, tolerates_short_shutdown};
 pub use phases::plan::plan;
-pub use phases::recovery::force_new_cluster::force_new_cluster_files;
 pub use phases::recovery::restore::is_pending as is_restore_pending;
 pub use phases::restarts::prepare_upgrade::v2_checks;
 pub use phases::transitions::change_version::{has_settled, version_path};
@@ -53,7 +55,7 @@ pub use plan::Plan;
 pub use preflight::View;
 pub use preflight::access::password_only::check_snapshot;
 pub use preflight::access::restored_access::RestoredAccess;
-pub use preflight::backup::{LOCKS, check_backup, scope as scope_of, too_large, too_new};
+pub use preflight::backup::{check_backup, scope as scope_of, too_large, too_new};
 pub use preflight::hosts::registration::{Registered, Registration};
 pub use preflight::new_cluster::disk_restore::plan_disk_restore;
 pub use preflight::new_cluster::leftovers::{Leftover, Reach, leftovers};
@@ -70,8 +72,9 @@ pub use render::install::{
 pub use render::layout::user;
 pub use render::proxy::written_with_proxy;
 pub use render::restoration::{
-    Restoration, Shutdown, backup_in_progress, backup_to_restore, kept_rules, revision_bump,
-    shutdown,
+    Restoration, Shutdown, backup_in_progress, backup_to_restore, describe_effects,
+    first_start_configuration, kept_rules, max_lease_ttl_s, revision_bump, shutdown,
+    unstaged_snapshot,
 };
 pub use render::revocation::{revocation_list, revocation_timer};
 pub use render::running::running_config;

@@ -44,7 +44,7 @@ pub(crate) fn proxy_unit(cluster: &Name, key: &NodeKey) -> String {
     format!("peer-proxy-{}", unit(cluster, key))
 }
 
-/// The path of the snapshot during a restore.
+/// Where a restore without a staging directory has left its snapshot.
 pub(crate) fn restored(cluster: &Name, key: &NodeKey) -> String {
     format!("{HOME}/restore-{}.db", member(cluster, key))
 }

@@ -86,6 +86,9 @@ pub enum Step {
     },
     /// Recovers from permanent quorum loss by starting one member with `force-new-cluster`.
     ForceNewCluster { node: NodeKey },
+    /// Stages and verifies the new data on these nodes, and then moves aside the data directories
+    /// that no ledger lists.
+    SetOldDataAside { nodes: Vec<NodeKey> },
     /// Copies the certificates of a member that another tool runs.
     KeepCertificates {
         node: NodeKey,
@@ -207,6 +210,7 @@ impl Step {
             | Self::Disarm { .. }
             | Self::StartMembers { .. }
             | Self::AwaitHealthy { .. }
+            | Self::SetOldDataAside { .. }
             | Self::RestoreMembers { stops: false, .. } => Class::Waits,
             Self::Defragment { .. }
             | Self::Compact { .. }
@@ -266,6 +270,7 @@ impl Step {
             Self::RetireMember { .. }
             | Self::RemoveOldMember { .. }
             | Self::RestoreMembers { .. }
+            | Self::SetOldDataAside { .. }
             | Self::StartMembers { .. }
             | Self::AwaitHealthy { .. }
             | Self::Reconnect { .. }

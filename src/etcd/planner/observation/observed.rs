@@ -37,6 +37,10 @@ pub struct Observed {
     /// because they were reinstalled.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     used_triggers: BTreeSet<String>,
+    /// The revision at which a restore has started the cluster, if the observed hosts no longer
+    /// record it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    restored_revision: Option<i64>,
     /// The controller's time from before to after the observation, if it was noted.
     #[serde(skip)]
     pub period_ms: Option<RangeInclusive<i64>>,
@@ -75,7 +79,7 @@ impl Observed {
 
     /// Adds the last known machine IDs of the nodes that were not found, so that a refresh during
     /// an outage or a change of addresses does not forget which machine a member is on. Revocations
-    /// and used restore triggers are kept as well.
+    /// and what earlier restores have used are kept as well.
     #[must_use]
     pub fn with_last_known_machines(mut self, before: &Self) -> Self {
         let missing = self.hosts.keys().filter(|key| {
@@ -87,9 +91,24 @@ impl Observed {
             .filter_map(|key| Some((key.clone(), before.last_known_machine_id(key)?.to_owned())));
         let known: Vec<_> = known.collect();
         self.machines.extend(known);
-        self.revoked.extend(before.revoked());
         self.used_triggers = &before.used_triggers() - &self.triggers_on_hosts();
+        self.succeeding(before)
+    }
+
+    /// Adds what a cluster must not forget when it is recovered: its revocations, and the revisions
+    /// that it has used.
+    #[must_use]
+    pub fn succeeding(mut self, before: &Self) -> Self {
+        self.revoked.extend(before.revoked());
+        if before.restored_revision() > self.restored_revision() {
+            self.restored_revision = before.restored_revision();
+        }
         self
+    }
+
+    /// The highest revision at which a restore is known to have started the cluster.
+    pub(crate) fn restored_revision(&self) -> Option<i64> {
+        self.restored_revision.max(self.restored_revision_on_hosts())
     }
 
     /// The ID of the machine on which a node was last found, even if its host is now another one.
@@ -97,11 +116,12 @@ impl Observed {
         self.machines.get(key).map(String::as_str).or_else(|| self.machine(key))
     }
 
-    /// Replaces all that is known about the machine of a node, except for its revocations and its
-    /// used restore triggers.
+    /// Replaces all that is known about the machine of a node, except for its revocations and what
+    /// its restores have used.
     pub fn replace_machine(&mut self, key: &NodeKey, host: Fact<HostFacts>) {
         self.revoked = self.revoked();
         self.used_triggers = self.used_triggers();
+        self.restored_revision = self.restored_revision();
         self.machines.remove(key);
         self.hosts.insert(key.clone(), host);
     }
@@ -113,13 +133,14 @@ impl Observed {
         self
     }
 
-    /// The serial numbers in the revocation lists of the observed hosts.
+    /// The serial numbers in the revocation lists of the observed hosts, and of their data disks.
     fn revoked_on_hosts(&self) -> BTreeSet<u64> {
         let hosts = self.hosts.values().filter_map(Fact::known);
+        let on_disks = hosts.clone().filter_map(|host| host.copies.as_ref()?.revoked.as_ref());
         let files = hosts.flat_map(|host| &host.files);
         let lists = files.filter(|(path, _)| path.ends_with(revocation::LIST_END));
         let texts = lists.filter_map(|(_, file)| file.content.as_deref());
-        texts.flat_map(revocation::parse).collect()
+        texts.flat_map(revocation::parse).chain(on_disks.flatten().copied()).collect()
     }
 
     /// Every serial number that is known to be revoked.

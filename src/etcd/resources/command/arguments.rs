@@ -323,7 +323,7 @@ pub(super) struct SourceArguments {
 }
 
 /// How a command connects to hosts.
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 #[command(next_help_heading = "SSH options")]
 pub(super) struct LoginArguments {
     /// The SSH user (default: the node's user in the state, or that of the SSH configuration,

@@ -1,5 +1,8 @@
 //! The `doctor` command: diagnoses one cluster.
 
+use std::sync::Arc;
+
+use host::{Dial, Pool};
 use planner::{
     config::shell::{quote, ssh_command},
     etcd_cluster::copies::recover_command,
@@ -10,11 +13,11 @@ use tf_plugin::Cli;
 
 use super::{
     CommandResult, Output,
-    arguments::DoctorArguments,
-    login::host_access,
+    arguments::{DoctorArguments, LoginArguments},
+    login::{access_through, host_access},
     status::{Error, scope, style},
 };
-use crate::etcd_status::{Depth, Survey};
+use crate::etcd_status::{Depth, HostAccess, Scope, Survey, resources_in_state};
 
 pub(super) fn run(arguments: &DoctorArguments) -> CommandResult {
     if runtime::ssh::SshConfig::default().is_read_only() {
@@ -30,18 +33,34 @@ pub(super) fn run(arguments: &DoctorArguments) -> CommandResult {
         scope => scope?,
     };
     let access = host_access(&arguments.login)?;
-    let (findings, survey) = tokio::runtime::Runtime::new()?.block_on(async {
-        let survey = Survey::run(&access, &scope, Depth::Diagnosis(name)).await;
-        let findings = Box::pin(survey.diagnose(&access, name)).await;
-        access.pool.close().await;
-        (findings, survey)
-    });
-    let findings = findings.ok_or_else(|| {
+    let output = tokio::runtime::Runtime::new()?.block_on(diagnose(&access, &scope, name));
+    output.ok_or_else(|| {
         format!(
             "cluster {name} was not found. Run `terraform-provider-etcd status` with the same \
              flags to list the clusters. {if_lost}"
         )
-    })?;
+        .into()
+    })
+}
+
+/// What `doctor` prints for the cluster `name` of a state file, with connections from `dial`
+/// instead of SSH. The simulation uses it.
+pub async fn doctor_over(
+    dial: Arc<dyn Dial>,
+    state: &[u8],
+    name: &str,
+) -> Result<String, Box<dyn std::error::Error>> {
+    let access = access_through(Pool::over(dial, "the CLI"), &LoginArguments::default())?;
+    let output = diagnose(&access, &resources_in_state(state)?, name).await;
+    Ok(output.ok_or_else(|| format!("cluster {name} was not found"))?.text)
+}
+
+/// `None` if the scope has no such cluster.
+async fn diagnose(access: &HostAccess, scope: &Scope, name: &str) -> Option<Output> {
+    let survey = Survey::run(access, scope, Depth::Diagnosis(name)).await;
+    let findings = Box::pin(survey.diagnose(access, name)).await;
+    access.pool.close().await;
+    let findings = findings?;
     let ssh = |host: &str| {
         let mut nodes = survey.resources().iter().flat_map(|(resource, _)| resource.nodes.values());
         match nodes.find(|node| node.host == host).map(&access.route) {
@@ -49,7 +68,7 @@ pub(super) fn run(arguments: &DoctorArguments) -> CommandResult {
             _ => format!("ssh {}", quote(host)),
         }
     };
-    Ok(Output {
+    Some(Output {
         text: terminal::diagnosis(name, &findings, Cli::current().command(), &ssh, style()),
         exit_code: worst(&findings.problems).exit_code(),
     })

@@ -22,12 +22,19 @@ pub(super) fn helpers() -> Result<HelperSource, Box<dyn Error>> {
 
 /// Prepares connections to hosts. `--user` overrides the user of a node in the state.
 pub(super) fn host_access(arguments: &LoginArguments) -> Result<HostAccess, Box<dyn Error>> {
+    let operator = format!("the CLI with pid {}", std::process::id());
+    access_through(Pool::new(helpers()?, &operator), arguments)
+}
+
+pub(super) fn access_through(
+    pool: Pool,
+    arguments: &LoginArguments,
+) -> Result<HostAccess, Box<dyn Error>> {
     let settings = ssh_settings(arguments)?;
     let user = arguments.user.clone();
-    let operator = format!("the CLI with pid {}", std::process::id());
     Ok(HostAccess {
         login_hint: "this command does not read the provider block, so pass --user and --identity",
-        pool: Pool::new(helpers()?, &operator),
+        pool,
         route: Box::new(move |node| {
             let user = user.clone().or_else(|| node.user.clone());
             settings.target(&NodeConfig { user, ..node.clone() })

@@ -30,6 +30,7 @@ use runtime::{diagnostics::chain, progress};
 use tempfile::NamedTempFile;
 
 use self::arguments::{Arguments, Command};
+pub use self::doctor::doctor_over;
 
 const BINARY: &str = "terraform-provider-etcd";
 

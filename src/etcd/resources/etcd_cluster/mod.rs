@@ -5,7 +5,6 @@ pub(crate) mod actions;
 mod ca_firewalls;
 mod certify;
 mod config;
-mod disk_source;
 mod final_snapshot;
 pub(crate) mod migration;
 mod observe;
@@ -23,7 +22,6 @@ pub(crate) use observe::member as member_query;
 
 use std::{sync::Arc, time::Duration};
 
-use formats::mutex::lock_ignoring_poison;
 use futures::future::BoxFuture;
 use host::proto::{ObserveRequest, RecordedCalls};
 use model::{Attr, Diagnostics};
@@ -37,10 +35,7 @@ use planner::{
     observation::observed::Observed,
     release::checksums::Archives,
 };
-use runtime::{
-    diagnostics::HostError,
-    executor::{Error, Limits},
-};
+use runtime::{diagnostics::HostError, executor::Limits};
 use tf_plugin::provider::Change;
 
 pub(crate) use abandoned::{has_left, is_abandoned, is_being_created, remove_unfinished};
@@ -50,8 +45,8 @@ use crate::{
     config::issuer_handle,
     context::Context,
     on_hosts::{
-        Event, Hosted, Job, OBSERVE_TIMEOUT, Observer, Read, ResourceType, RunResult, Target,
-        leave_command, remove_from_hosts,
+        Event, Hosted, Job, Observer, Read, ResourceType, RunResult, Target, leave_command,
+        remove_from_hosts,
     },
     remote::facts::Facts,
     remote::{
@@ -264,22 +259,8 @@ impl ResourceType for EtcdCluster {
         })
     }
 
-    fn run(mut job: Job<'_, Self>, limits: Limits) -> BoxFuture<'_, RunResult> {
-        Box::pin(async move {
-            let hosts = &job.target.hosts;
-            let moved = match disk_source::move_aside(hosts, job.desired, &job.view.observed).await
-            {
-                Ok(moved) => moved,
-                Err(error) => return RunResult::of(Err(Error::Observe(error)), job.view.observed),
-            };
-            if moved.is_some() {
-                // Those directories must not count as the data of members.
-                let (facts, _) = observe::all(hosts, job.desired, OBSERVE_TIMEOUT).await;
-                job.view.observed = Observed::of(facts).with_revoked(&job.view.observed.revoked());
-            }
-            lock_ignoring_poison(job.warnings).0.extend(moved);
-            work::run(job, limits, None).await
-        })
+    fn run(job: Job<'_, Self>, limits: Limits) -> BoxFuture<'_, RunResult> {
+        Box::pin(work::run(job, limits, None))
     }
 
     fn failed_creation_hint(desired: &Desired) -> String {

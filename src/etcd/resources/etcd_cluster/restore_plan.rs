@@ -5,8 +5,9 @@ use model::{Diagnostic, Diagnostics};
 use planner::{
     backup::{RestoreConfig, access::Rules},
     etcd_cluster::{
-        ClusterState, Config, DiskSource, LOCKS, RestoredAccess, View, backup_in_progress,
-        is_restore_pending, lineage, names, next_incarnation, plan_disk_restore, scope_of,
+        ClusterState, Config, DiskSource, RestoredAccess, View, backup_in_progress,
+        describe_effects, is_restore_pending, lineage, names, next_incarnation, plan_disk_restore,
+        scope_of,
     },
     lifecycle::check::Stage,
     observation::facts::Authentication,
@@ -31,9 +32,8 @@ pub(super) async fn query(
     let Some(restore) = &view.desired.restore else {
         return;
     };
-    let is_new = matches!(stage, Stage::PlanCreation | Stage::Creation);
+    let is_new = is_creation(stage);
     let name = &view.desired.name;
-    let place = Config::RESTORE.member(RestoreConfig::FROM);
     let in_progress = backup_in_progress(&view.desired, &view.observed);
     if !is_new && (restore.trigger.is_none() || view.desired.change.is_restore_applied) {
         return;
@@ -49,37 +49,127 @@ pub(super) async fn query(
         view.answers.backup = Some((in_progress.unwrap_or_else(|| restore.from.clone()), None));
         return;
     }
-    if let Some(source_member) = restore.source_member() {
-        let diagnostic = if is_new {
-            let detail = "A new cluster has no members to recover from. Set restore.from to a \
-                          backup; member:<key> applies only to an existing cluster.";
-            Diagnostic::error(format!("There is no member {source_member}"), detail)
-        } else {
-            Diagnostic::warning(
-                format!("Cluster {name} will be recovered from the data of member {source_member}"),
-                "Writes that this member has not received will be lost, and all other members will \
-                 rejoin with its data. Use this only after a permanent loss of quorum. Its data is \
-                 copied to `deleted` first, if there is room. Its backups continue as a new \
-                 incarnation, and retention no longer deletes the earlier ones.",
-            )
-        };
-        diagnostics.push(diagnostic.at(place));
-        view.answers.backup = Some((restore.from.clone(), None));
-        return;
-    }
-
-    let block = config.restore.or_default();
     let chosen = in_progress.unwrap_or_else(|| restore.from.clone());
-    if let Some(Ok(source)) = DiskSource::parse(&chosen) {
-        let is_configured = restore.source_disk().is_some_and(|configured| {
-            configured.key == source.key
-                && configured.revision.is_none_or(|revision| Some(revision) == source.revision)
-        });
-        if view.desired.change.predecessor.is_some() && !is_configured {
-            view.answers.configured_backup = Some(restore.from.clone());
-        }
-        return plan_disk_restore(stage, &source, view, diagnostics);
+    let source = if let Some(key) = restore.source_member().map(str::to_owned) {
+        from_member(stage, &key, view, diagnostics)
+    } else if let Some(Ok(source)) = DiskSource::parse(&chosen) {
+        from_disk(stage, &source, view, diagnostics)
+    } else {
+        Box::pin(from_backup(hosts, stage, &chosen, view, config, diagnostics)).await
+    };
+    if let Some(source) = source {
+        Box::pin(announce(hosts, &source, is_new, view, diagnostics)).await;
     }
+}
+
+/// The source of a planned restore.
+struct Source {
+    /// Completes "Cluster k8s will be".
+    action: String,
+    /// What its data has and lacks.
+    description: String,
+    /// `None` for a member or a disk.
+    backup: Option<Backup>,
+}
+
+fn is_creation(stage: Stage) -> bool {
+    matches!(stage, Stage::PlanCreation | Stage::Creation)
+}
+
+/// States what every restore does to the data, to access and to clients.
+async fn announce(
+    hosts: &Hosts,
+    source: &Source,
+    is_new: bool,
+    view: &View,
+    diagnostics: &mut Diagnostics,
+) {
+    let desired = &view.desired;
+    let backup = source.backup.as_ref();
+    let access = restored_access(view, backup, !is_new);
+    let has_age = backup.and_then(Backup::point_ms).is_some();
+    let paragraphs = [
+        source.description.clone(),
+        host::sanitize(&describe_access(view, backup, access)),
+        describe_effects(desired, &view.observed, has_age),
+    ];
+    let summary = format!("Cluster {} will be {}", desired.name, source.action);
+    diagnostics.warning(
+        Config::RESTORE.member(RestoreConfig::FROM),
+        summary,
+        paragraphs.join("\n\n"),
+    );
+    let rules = if is_new {
+        backup.and_then(|backup| backup.saved.rules.as_ref()).map(|(rules, _)| rules.clone())
+    } else if desired.keeps_rules() {
+        current_rules(hosts, view, diagnostics).await
+    } else {
+        None
+    };
+    let users = rules.map(|rules| rules.users_with_password());
+    let users =
+        users.map(|users| users.iter().map(|user| host::sanitize(user)).collect::<Vec<_>>());
+    diagnostics.0.extend(access.warn_of_logins(desired, users.as_deref()));
+}
+
+fn from_member(
+    stage: Stage,
+    key: &str,
+    view: &mut View,
+    diagnostics: &mut Diagnostics,
+) -> Option<Source> {
+    view.answers.backup = Some((view.desired.restore.as_ref()?.from.clone(), None));
+    if is_creation(stage) {
+        diagnostics.error(
+            Config::RESTORE.member(RestoreConfig::FROM),
+            format!("There is no member {key}"),
+            "A new cluster has no members to recover from. Set restore.from to a backup; \
+             member:<key> applies only to an existing cluster.",
+        );
+        return None;
+    }
+    Some(Source {
+        action: format!("recovered from the data of member {key}"),
+        description:
+            "Writes that this member has not received will be lost, and all other members \
+                      will rejoin with its data. Use this only after a permanent loss of quorum. \
+                      Its previous data moves to `deleted`. Its backups continue as a new \
+                      incarnation, and retention no longer deletes the earlier ones."
+                .to_owned(),
+        backup: None,
+    })
+}
+
+fn from_disk(
+    stage: Stage,
+    source: &DiskSource,
+    view: &mut View,
+    diagnostics: &mut Diagnostics,
+) -> Option<Source> {
+    let restore = view.desired.restore.as_ref()?;
+    let is_configured = restore.source_disk().is_some_and(|configured| {
+        configured.key == source.key
+            && configured.revision.is_none_or(|revision| Some(revision) == source.revision)
+    });
+    if view.desired.change.predecessor.is_some() && !is_configured {
+        view.answers.configured_backup = Some(restore.from.clone());
+    }
+    let [location, description] = plan_disk_restore(stage, source, view, diagnostics)?;
+    Some(Source { action: format!("restored from {location}"), description, backup: None })
+}
+
+async fn from_backup(
+    hosts: &Hosts,
+    stage: Stage,
+    chosen: &str,
+    view: &mut View,
+    config: &Config,
+    diagnostics: &mut Diagnostics,
+) -> Option<Source> {
+    let is_new = is_creation(stage);
+    let name = &view.desired.name;
+    let restore = view.desired.restore.as_ref()?;
+    let block = config.restore.or_default();
     let subject = || Subject { name, lineage: lineage(&view.desired, &view.observed) };
     if view.desired.change.predecessor.is_some() && chosen != restore.from {
         // A failure is ignored, because the recovery can continue without the configured backup.
@@ -90,48 +180,25 @@ pub(super) async fn query(
             }
         };
     }
-    let found = match restore::find(&block, subject(), &chosen).await {
+    let found = match restore::find(&block, subject(), chosen).await {
         Ok(found) => found,
         // The apply that creates a cluster may also create its backup. An existing cluster must not
         // be stopped for a missing one.
         Err(error) => {
             diagnostics
                 .push(error.diagnostic(stage == Stage::PlanCreation && view.desired.id.is_empty()));
-            return;
+            return None;
         }
     };
     // A creation resolves `latest` before its first step, and an update in the step that restores.
-    view.answers.is_backup_unpinned = is_moving(&block, &chosen) && stage != Stage::Creation;
+    view.answers.is_backup_unpinned = is_moving(&block, chosen) && stage != Stage::Creation;
     if is_new {
         let of_snapshot = found.manifest.iter().flat_map(|manifest| &manifest.revoked);
         let revoked = of_snapshot.chain(&found.saved.revoked).flatten().copied().collect();
         view.observed = view.observed.clone().with_revoked(&revoked);
     }
-    let access = restored_access(view, &found, !is_new);
-    let paragraphs = [
-        describe_loss(view, &found, is_new),
-        describe(view, &found, is_new),
-        describe_access(view, &found, access),
-        LOCKS.to_owned(),
-    ];
-    diagnostics.push(
-        Diagnostic::warning(
-            format!("Cluster {name} will be restored from {}", found.name),
-            paragraphs.map(|text| host::sanitize(&text)).join("\n\n"),
-        )
-        .at(place),
-    );
-    let rules = if is_new {
-        found.saved.rules.as_ref().map(|(rules, _)| rules.clone())
-    } else if view.desired.keeps_rules() {
-        current_rules(hosts, view, diagnostics).await
-    } else {
-        None
-    };
-    let users = rules.map(|rules| rules.users_with_password());
-    let users =
-        users.map(|users| users.iter().map(|user| host::sanitize(user)).collect::<Vec<_>>());
-    diagnostics.0.extend(access.warn_of_logins(&view.desired, users.as_deref()));
+    let paragraphs = [describe_loss(view, &found, is_new), describe(view, &found, is_new)];
+    let description = paragraphs.map(|text| host::sanitize(&text)).join("\n\n");
     if stage != Stage::Creation && found.saved.lacks_rules() && view.desired.keeps_rules() {
         restored::note_lost_rules(hosts.context(), name);
         // Core plans again before the apply, and compares only attributes.
@@ -148,7 +215,12 @@ pub(super) async fn query(
         restore.scope = scope;
         restore.from.clone_from(&found.name);
     }
-    view.answers.backup = Some((found.name, found.manifest));
+    view.answers.backup = Some((found.name.clone(), found.manifest.clone()));
+    Some(Source {
+        action: format!("restored from {}", found.name),
+        description,
+        backup: Some(found),
+    })
 }
 
 /// An in-place restore reads the current users and roles, which must fit in one response.
@@ -233,29 +305,30 @@ fn describe(view: &View, found: &Backup, is_new: bool) -> String {
     detail
 }
 
-fn restored_access(view: &View, found: &Backup, is_in_place: bool) -> RestoredAccess {
-    let mut members = view.desired.nodes.keys().filter_map(|key| view.observed.member(key));
+fn restored_access(view: &View, backup: Option<&Backup>, is_in_place: bool) -> RestoredAccess {
+    let keys = || view.desired.nodes.keys();
+    let saved = backup.map(|backup| &backup.saved);
+    let rules = saved.and_then(|saved| saved.rules.as_ref());
+    let mut on_disks = keys().filter_map(|key| view.observed.host(key)?.copies.as_ref());
     RestoredAccess {
-        is_enabled_now: members.any(|etcd| etcd.authentication == Authentication::Enabled),
+        is_enabled_now: keys()
+            .filter_map(|key| view.observed.member(key))
+            .any(|etcd| etcd.authentication == Authentication::Enabled),
         is_in_place,
-        saved_ms: found
-            .saved
-            .rules
-            .as_ref()
-            .filter(|(rules, _)| rules.is_enabled)
-            .map(|(_, at_ms)| *at_ms),
-        has_record: found.saved.revoked.is_some(),
+        is_from_host: backup.is_none(),
+        saved_ms: rules.filter(|(rules, _)| rules.is_enabled).map(|(_, at_ms)| *at_ms),
+        has_record: saved.is_some_and(|saved| saved.revoked.is_some())
+            || on_disks.any(|copies| copies.revoked.is_some()),
         revoked: (&view.known.revoked() | &view.observed.revoked()).len(),
     }
 }
 
-fn describe_access(view: &View, found: &Backup, access: RestoredAccess) -> String {
-    let error = found
-        .saved
-        .error
-        .as_ref()
+fn describe_access(view: &View, backup: Option<&Backup>, access: RestoredAccess) -> String {
+    let saved = backup.map(|backup| &backup.saved);
+    let error = saved
+        .and_then(|saved| saved.error.as_ref())
         .map(|why| format!("The record {why}, so changes of access may be missing. "));
-    let newer_id = if access.is_in_place { None } else { found.saved.newer_id.as_ref() };
+    let newer_id = saved.filter(|_| !access.is_in_place).and_then(|saved| saved.newer_id.as_ref());
     let newer = newer_id.map(|id| {
         format!(
             " The cluster with the ID {id} has saved newer users and roles, which are not used."

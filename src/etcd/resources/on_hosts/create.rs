@@ -76,14 +76,8 @@ pub(super) async fn recreate<K: ResourceType>(
         let lost: Vec<_> =
             lost.filter(|old| desired.nodes().values().all(|new| new.host != old.host)).collect();
         let mut outcome = try_create::<K>(setup, change, Some(desired)).await?;
-        if !outcome.diagnostics.has_errors() {
-            outcome.diagnostics.0.extend(deletion::warn_forgotten(
-                &context,
-                &before,
-                before.id(),
-                &lost,
-            ));
-        }
+        let forgotten = deletion::warn_forgotten(&context, &before, before.id(), &lost);
+        outcome.diagnostics.0.extend(forgotten);
         Ok(outcome)
     };
     Some(Box::pin(recreated).await)
@@ -128,7 +122,7 @@ async fn observe_and_check<K: ResourceType>(
     if !change.is_creation()
         && let Ok(Some(known)) = Observed::load(&change.private)
     {
-        view.observed = view.observed.with_revoked(&known.revoked());
+        view.observed = view.observed.succeeding(&known);
     }
     let mut found = Diagnostics::new();
     // The state gets what the run has observed instead.
@@ -209,8 +203,17 @@ async fn create_locked<K: ResourceType>(
         Ok(()) => outcome_of_run::<K>(change, &desired, run_result, warnings),
         // It may already hold data, so it must be stored in the state and not be tainted.
         Err(error) if run_result.exists => {
-            let failure = diagnostics::run(&what, &error, "");
-            warnings.push(incomplete(&desired, &run_result, &failure));
+            warnings.push(if change.is_creation() {
+                incomplete(&desired, &run_result, &diagnostics::run(&what, &error, ""))
+            } else {
+                // A recovery is an update, which no error taints.
+                let next = format!(
+                    "The recovered {} is in the state, and the next apply completes it. Status: {}.",
+                    K::Desired::WHAT,
+                    desired.status(&run_result.observed)
+                );
+                diagnostics::run(&what, &error, &next)
+            });
             let reason = format!("incomplete: {}", diagnostics::chain(&error));
             let mut outcome = outcome_of_run::<K>(change, &desired, run_result, warnings);
             if let Some(state) = &mut outcome.state {

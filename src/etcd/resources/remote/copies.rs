@@ -47,10 +47,19 @@ pub(crate) fn fact(response: ReadCopiesResponse) -> CopiesFact {
         revision: database.revision,
         raft_index: database.raft_index,
         size_bytes: database.size_bytes,
-        voters: database.voters,
+        peer_urls: database.peer_urls,
+        member_ids: database.member_ids.into_iter().collect(),
+        modified_ms: Some(database.modified_ms).filter(|at_ms| *at_ms != 0),
+        log_error: database.log_error,
     });
     let buckets = response.buckets.iter().filter_map(|text| serde_json::from_str(text).ok());
-    CopiesFact { databases: databases.collect(), buckets: buckets.collect(), member_revision: None }
+    CopiesFact {
+        databases: databases.collect(),
+        buckets: buckets.collect(),
+        member_revision: None,
+        revoked: response.has_revocation_list.then(|| response.revoked.into_iter().collect()),
+        has_built_data: response.has_built_data,
+    }
 }
 
 /// Adds the copies to the facts of each observed host. After a failure, and with the read-only

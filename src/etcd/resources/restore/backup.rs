@@ -32,6 +32,9 @@ type Decryption = JoinHandle<Result<(), String>>;
 /// Size of one read, in bytes.
 const CHUNK_BYTES: usize = 256 << 10;
 
+/// Enough for the header of an `age` file with hundreds of recipients, in bytes.
+const HEADER_BYTES: usize = 64 << 10;
+
 /// Largest file that is decrypted as a whole, in bytes.
 const MAX_ENVELOPE_BYTES: u64 = 32 << 30;
 
@@ -70,6 +73,8 @@ pub(crate) struct Backup {
     pub(super) key: Key,
     /// The plaintext of a backup that cannot be decrypted as a stream.
     pub(super) whole: OnceCell<Arc<[u8]>>,
+    /// The key of this one object, once its header has been read.
+    pub(super) file_key: OnceCell<FileKey>,
     /// Size of the file or object in bytes, once it is verified.
     pub(super) stored_size: u64,
     /// Set for an offline backup of etcd-ansible, which is a database file without the checksum of
@@ -79,6 +84,8 @@ pub(crate) struct Backup {
     pub(crate) saved: Saved,
     /// When the bucket received it, in Unix seconds.
     pub(crate) written_s: Option<i64>,
+    /// The revision of the newest snapshot in the bucket, or 0.
+    pub(crate) newest_revision: i64,
     /// The highest incarnation of the restored cluster in the bucket.
     pub(crate) listed_incarnation: u32,
     /// Whether the bucket shows that it is from the restored cluster or one of its ancestors.
@@ -115,6 +122,8 @@ pub(crate) struct Replay {
     /// The first known time after that revision was written, in Unix seconds. `None` if only the
     /// snapshot is restored.
     pub(crate) written_by_s: Option<i64>,
+    /// The recovery point that was chosen for a time, or the newest one, in Unix seconds.
+    pub(crate) point_s: Option<i64>,
     /// Sentences for the plan.
     pub(crate) remarks: Vec<String>,
     /// Describes the writes after the recovery point, for the plan.
@@ -132,6 +141,8 @@ impl Backup {
             manifest: None,
             key: Key::None,
             whole: OnceCell::new(),
+            file_key: OnceCell::new(),
+            newest_revision: 0,
             stored_size: database.size_bytes,
             offline_sha256: Some(String::new()),
             replay: Replay::default(),
@@ -187,18 +198,32 @@ impl Backup {
         recorded.or(self.offline_sha256.as_ref()).cloned().unwrap_or_default()
     }
 
-    /// What a host needs to download and decrypt this one backup by itself, if that is possible.
-    pub(crate) async fn access(&self) -> Result<Option<(Link, FileKey)>, store::Error> {
+    /// When the cluster had the restored data, in Unix milliseconds.
+    pub(crate) fn point_ms(&self) -> Option<i64> {
+        let of_deltas = self.replay.point_s.or(self.replay.written_by_s).map(|at_s| at_s * 1000);
+        let taken = self.manifest.as_ref().map(|manifest| manifest.taken_ms);
+        of_deltas.or(taken).or_else(|| self.written_s.map(|at_s| at_s * 1000))
+    }
+
+    /// The key with which a host can decrypt this one backup, if it can download it at all.
+    pub(crate) async fn file_key(&self) -> Result<Option<&FileKey>, store::Error> {
         let (Place::Bucket { bucket, path }, Key::Identity(identity), None) =
             (&self.place, &self.key, &self.offline_sha256)
         else {
             return Ok(None);
         };
-        let Some(link) = bucket.link(path).await else {
+        let read = || async { FileKey::of(&bucket.head(path, HEADER_BYTES).await?.0, identity) };
+        self.file_key.get_or_try_init(read).await.map(Some)
+    }
+
+    /// What a host needs to download and decrypt this one backup by itself, if that is possible.
+    /// Each call signs a new link.
+    pub(crate) async fn access(&self) -> Result<Option<(Link, &FileKey)>, store::Error> {
+        let (Place::Bucket { bucket, path }, Some(key)) = (&self.place, self.file_key().await?)
+        else {
             return Ok(None);
         };
-        let (head, _) = bucket.head(path, CHUNK_BYTES).await?;
-        Ok(Some((link, FileKey::of(&head, identity)?)))
+        Ok(bucket.link(path).await.map(|link| (link, key)))
     }
 
     /// Streams the decrypted snapshot. On failure the reader ends early, and the task returns the

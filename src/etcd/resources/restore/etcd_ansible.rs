@@ -66,6 +66,8 @@ pub(super) async fn open(keys: &Keys<'_>, place: Place, name: &str) -> Result<Ba
         manifest: None,
         key,
         whole: OnceCell::new(),
+        file_key: OnceCell::new(),
+        newest_revision: 0,
         stored_size: 0,
         replay: super::backup::Replay::default(),
         offline_sha256,

@@ -273,8 +273,15 @@ async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Res
     replay.remarks.extend(catalogue.remarks(&subject.lineage, &choice));
     let records = access::Records { bucket: &bucket, keys: &keys, folder: &folder };
     let saved = Box::pin(records.find(&catalogue, &subject.lineage, &manifest)).await?;
+    let newest_revision = match catalogue.snapshots().last() {
+        Some(newest) if *newest != choice.snapshot => {
+            bucket.revision_at_least(&folder, newest).await
+        }
+        _ => None,
+    };
     let place = Place::Bucket { path: format!("{folder}{snapshot}"), bucket };
     Ok(Backup {
+        newest_revision: newest_revision.unwrap_or_default(),
         replay,
         saved,
         written_s: catalogue.written_s(&choice.snapshot),
@@ -421,6 +428,8 @@ impl<'a> Keys<'a> {
             manifest,
             key,
             whole: OnceCell::new(),
+            file_key: OnceCell::new(),
+            newest_revision: 0,
             stored_size: 0,
             replay: Replay::default(),
             saved: backup::Saved::default(),

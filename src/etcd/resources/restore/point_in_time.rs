@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use futures::future::try_join_all;
+use futures::{
+    StreamExt as _, TryStreamExt as _,
+    stream::{self, FuturesOrdered},
+};
 use model::Diagnostics;
 use planner::backup::{
     Catalogue, Choice, RestoreConfig,
@@ -10,6 +13,7 @@ use planner::backup::{
 };
 use planner::etcd_cluster::DiskSource;
 use store::Bucket;
+use tokio::io::AsyncReadExt as _;
 
 use super::{
     BLOCK, Error, Keys, MAX_MANIFEST_BYTES,
@@ -17,8 +21,11 @@ use super::{
     read_manifest,
 };
 
-/// The number of deltas that are checked at the same time.
-pub(crate) const CONCURRENT_CHECKS: usize = 16;
+/// The number of deltas that are requested ahead. Most are small, so their time is that of the
+/// request.
+pub(crate) const READ_AHEAD: usize = 16;
+
+const PIECE_BYTES: usize = 256 << 10;
 
 fn revision(block: &RestoreConfig) -> Option<i64> {
     block.to_revision.known()?.as_i64().filter(|revision| *revision > 0)
@@ -112,23 +119,25 @@ impl Deltas<'_> {
             replay.lost_writes = Some(recovery.lost_writes(target));
             replay.revision = recovery.revision;
             replay.written_by_s = Some(recovery.written_by_s);
+            replay.point_s = recovery.point_s;
         }
         Ok(replay)
     }
 
-    /// Opens deltas, each of which is given with its series.
+    /// Opens deltas, each of which is given with its series. A timeline ends when the encryption
+    /// changes, so the first and the last delta show whether the key fits. Each of the others is
+    /// read only once, when it is needed.
     pub(super) async fn open_all(&self, entries: &[(&str, &Entry)]) -> Result<Vec<Backup>, Error> {
         let files = self.catalogue.delta_files.iter().flatten();
-        let paths = files.map(|file| file.path.as_str()).collect();
-        let mut deltas = Vec::new();
-        for entries in entries.chunks(CONCURRENT_CHECKS) {
-            let opened = entries.iter().map(|(series, entry)| self.open(&paths, series, entry));
-            deltas.extend(try_join_all(opened).await?);
-        }
-        Ok(deltas)
+        let paths = &files.map(|file| file.path.as_str()).collect();
+        let opened = entries.iter().enumerate().map(|(index, (series, entry))| async move {
+            let delta = self.open(paths, series, entry).await?;
+            let is_checked = index == 0 || index + 1 == entries.len();
+            Ok(if is_checked { Box::pin(delta.verified()).await? } else { delta })
+        });
+        stream::iter(opened.collect::<Vec<_>>()).buffered(READ_AHEAD).try_collect().await
     }
 
-    /// Checks that a delta can be decrypted.
     async fn open(
         &self,
         paths: &BTreeSet<&str>,
@@ -145,9 +154,34 @@ impl Deltas<'_> {
             None
         };
         let place = Place::Bucket { bucket: self.bucket.clone(), path: format!("{folder}{name}") };
-        let delta = Box::pin(self.keys.backup(place, name, manifest)).await?;
-        Ok(Box::pin(delta.verified()).await?)
+        Box::pin(self.keys.backup(place, name, manifest)).await
     }
+}
+
+/// Passes the decrypted content of `deltas` to `take` in order, until that returns `false`. The
+/// error has the delta that cannot be read, and the cause.
+pub(crate) async fn read_in_order<F: Future<Output = bool>>(
+    deltas: &[Backup],
+    take: impl Fn(Vec<u8>) -> F,
+) -> Result<(), (&Backup, String)> {
+    let mut requests = deltas.iter().map(|delta| async move { (delta, delta.read().await) });
+    let mut started: FuturesOrdered<_> = requests.by_ref().take(READ_AHEAD).collect();
+    while let Some((delta, opened)) = started.next().await {
+        started.extend(requests.next());
+        let (mut content, feeding) = opened.map_err(|error| (delta, error.to_string()))?;
+        loop {
+            let mut piece = Vec::with_capacity(PIECE_BYTES);
+            if content.read_buf(&mut piece).await.map_err(|error| (delta, error.to_string()))? == 0
+            {
+                break;
+            }
+            if !take(piece).await {
+                return Ok(());
+            }
+        }
+        feeding.await.unwrap_or_else(|error| Err(error.to_string())).map_err(|why| (delta, why))?;
+    }
+    Ok(())
 }
 
 #[cfg(test)]

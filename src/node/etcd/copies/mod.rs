@@ -3,10 +3,14 @@
 //! bbolt's lock is advisory, and nothing here takes it or opens a file for writing. So reading a
 //! copy never changes it, and never holds up a member that runs or is about to start.
 
-mod create;
+pub(super) mod damage;
+pub(crate) mod revocations;
 
 use std::{
+    collections::BTreeSet,
+    fs,
     io::{self, Read as _},
+    os::unix::fs::MetadataExt as _,
     path::Path,
 };
 
@@ -14,8 +18,7 @@ use store::database::{Database, Summary};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
-pub(crate) use create::create;
-
+use super::restore;
 use crate::{
     backup,
     failure::Failed,
@@ -42,7 +45,15 @@ pub(crate) async fn read(
     let databases = tokio::task::block_in_place(|| databases(root, &request.data_path))?;
     let buckets = Box::pin(backup::newest_points(root, &request.cluster_id)).await?;
     let json = |bucket| serde_json::to_string(bucket).expect("plain data serializes to JSON");
-    Ok(ReadCopiesResponse { databases, buckets: buckets.iter().map(json).collect() })
+    let lists = databases.iter().filter_map(|found| revocations::read(&root.at(&found.path)));
+    let lists: Vec<BTreeSet<u64>> = lists.collect();
+    Ok(ReadCopiesResponse {
+        has_revocation_list: !lists.is_empty(),
+        revoked: lists.into_iter().flatten().collect::<BTreeSet<_>>().into_iter().collect(),
+        databases,
+        buckets: buckets.iter().map(json).collect(),
+        has_built_data: restore::has_built_data(root, &request.data_path),
+    })
 }
 
 fn databases(root: &Root, data_path: &str) -> Result<Vec<DatabaseFact>, Failed> {
@@ -51,13 +62,31 @@ fn databases(root: &Root, data_path: &str) -> Result<Vec<DatabaseFact>, Failed> 
     let own = has_data.then(|| data_path.to_owned());
     let paths =
         own.into_iter().chain(list_set_aside(root, data_path).into_iter().take(MAX_SET_ASIDE));
-    let fact = |path: String| match summary(&root.at(&path)) {
-        Ok(Summary { revision, raft_index, size_bytes, voters }) => {
-            DatabaseFact { path, error: String::new(), revision, raft_index, size_bytes, voters }
-        }
-        Err(error) => DatabaseFact { path, error: error.to_string(), ..DatabaseFact::default() },
+    Ok(paths.map(|path| fact(root, path)).collect())
+}
+
+fn fact(root: &Root, path: String) -> DatabaseFact {
+    let data = root.at(&path);
+    let read = match damage::recorded(root, &data, damage::Part::Database) {
+        Some(why) => Err(why),
+        None => summary(&data).map_err(|error| error.to_string()),
     };
-    Ok(paths.map(fact).collect())
+    let Summary { revision, raft_index, size_bytes, peer_urls, member_ids } = match read {
+        Ok(summary) => summary,
+        Err(error) => return DatabaseFact { path, error, ..DatabaseFact::default() },
+    };
+    let modified_s = fs::symlink_metadata(data.join(DATABASE)).map_or(0, |file| file.mtime());
+    DatabaseFact {
+        path,
+        error: String::new(),
+        revision,
+        raft_index,
+        size_bytes,
+        peer_urls,
+        member_ids,
+        modified_ms: modified_s.saturating_mul(1000),
+        log_error: damage::recorded(root, &data, damage::Part::Log).unwrap_or_default(),
+    }
 }
 
 /// A running member may reuse a page while it is read, so two readings must agree.
@@ -74,8 +103,8 @@ fn summary(directory: &Path) -> io::Result<Summary> {
 }
 
 /// The earlier contents of a data directory, newest first. Each is named after the directory and a
-/// time, and is in `deleted` beside it or inside it.
-fn list_set_aside(root: &Root, data_path: &str) -> Vec<String> {
+/// time, and is in `deleted` beside it, inside it, or where a recovery has found room for it.
+pub(super) fn list_set_aside(root: &Root, data_path: &str) -> Vec<String> {
     let (parent, name) = data_path.rsplit_once('/').unwrap_or_default();
     // The name of another cluster's member can start with this one's.
     let is_own = |entry: &str| {
@@ -84,9 +113,10 @@ fn list_set_aside(root: &Root, data_path: &str) -> Vec<String> {
         date.is_some_and(|date| date.len() == 8 && date.bytes().all(|byte| byte.is_ascii_digit()))
     };
     let mut found = Vec::new();
-    for kept in
-        [format!("{parent}/{SET_ASIDE_DIRECTORY}"), format!("{data_path}/{SET_ASIDE_DIRECTORY}")]
-    {
+    let places: BTreeSet<&str> =
+        [parent, data_path].into_iter().chain(restore::OTHER_PLACES).collect();
+    for above in places {
+        let kept = format!("{above}/{SET_ASIDE_DIRECTORY}");
         let names = Tree::open(&root.at(&kept)).and_then(|kept| kept.names()).unwrap_or_default();
         let names = names.into_iter().filter_map(|name| name.into_string().ok());
         found.extend(names.filter(|name| is_own(name)).map(|name| (name, kept.clone())));
@@ -95,9 +125,12 @@ fn list_set_aside(root: &Root, data_path: &str) -> Vec<String> {
     found.into_iter().rev().map(|(name, kept)| format!("{kept}/{name}")).collect()
 }
 
-/// Starts streaming the database of a data directory, until it ends or the receiver is dropped.
+/// Verifies the database of a data directory, and starts streaming it until it ends or the receiver
+/// is dropped. Blocks.
 pub(crate) fn send(root: &Root, data_path: &str) -> Result<backup::Stream, Failed> {
-    let place = root.checked_path(data_path)?.join(DATABASE);
+    let data = root.checked_path(data_path)?;
+    damage::verify(root, &data)?;
+    let place = data.join(DATABASE);
     let open = || {
         let file = bounded::open(&place)?;
         let size_bytes = Database::new(file.try_clone()?)?.size_bytes();

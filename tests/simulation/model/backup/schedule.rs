@@ -222,8 +222,14 @@ impl World {
         manifest
     }
 
-    /// Takes a backup, and records it on the host.
     pub(crate) fn run_schedule(&mut self, key: &NodeKey, job: &Job) -> CallResult<String> {
+        let location = self.run_without_pruning(key, job)?;
+        self.prune(job);
+        Ok(location)
+    }
+
+    /// Takes a backup, and records it on the host.
+    pub(crate) fn run_without_pruning(&mut self, key: &NodeKey, job: &Job) -> CallResult<String> {
         if self.hosts[key].withdrawn_secrets(job).contains(&SecretName::BucketKey) {
             return failed(Kind::CommandFailed, "the bucket denies access");
         }
@@ -243,7 +249,6 @@ impl World {
         self.record_result(key, job, backup::record_file(&job.name), json(&record));
         // The helper only logs a failure.
         let _ = self.save_access(key, job);
-        self.prune(job);
         Ok(record.object)
     }
 

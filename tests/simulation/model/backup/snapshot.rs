@@ -3,16 +3,15 @@
 use std::collections::BTreeSet;
 
 use formats::{etcd::member, name::NodeKey, pki::revocation};
-use node::proto::{EtcdQuery, SnapshotSource, StageHeader, StageSnapshotResponse, failure::Kind};
+use node::proto::{EtcdQuery, SnapshotSource, failure::Kind};
 use planner::host::rendered_file::sha256;
 use serde::{Deserialize, Serialize};
 
 use crate::model::{
     ca::CaCopy,
-    effects::outcome,
     etcd::{auth::Rules, database::Point},
     names,
-    world::{CallResult, File, Host, World, failed, violation},
+    world::{CallResult, Host, World, failed},
 };
 
 const CHECKSUM_BYTES: usize = 32;
@@ -70,59 +69,6 @@ impl Host {
             .get(names::REVOKED)
             .map(|file| revocation::parse(&file.content))
             .unwrap_or_default()
-    }
-
-    /// Verifies a snapshot, and stores it for a restore.
-    pub(crate) fn stage(
-        &mut self,
-        header: &StageHeader,
-        bytes: &[u8],
-    ) -> CallResult<StageSnapshotResponse> {
-        let is_expected = |found: &Snapshot| {
-            header.sha256.is_empty() || header.sha256 == sha256(found.to_text().as_bytes())
-        };
-        let Some(mut snapshot) = Snapshot::parse(bytes).filter(is_expected) else {
-            return failed(Kind::ChecksumMismatch, "the snapshot is corrupt");
-        };
-        snapshot.rules.carry_over(&header.rules);
-        let file = File { mode: 0o400, ..File::public(snapshot.to_text()) };
-        Ok(StageSnapshotResponse {
-            outcome: outcome(self.write(&header.owner, &header.path, file)),
-            storage_version: String::new(),
-            has_authentication: snapshot.rules.is_enabled,
-        })
-    }
-
-    pub(crate) fn staged(&self, path: &str) -> CallResult<Snapshot> {
-        let Some(file) = self.files.get(path) else {
-            return failed(Kind::NotFound, "there is no snapshot");
-        };
-        serde_json::from_str(&file.content)
-            .or_else(|_| failed(Kind::CommandFailed, "the snapshot is corrupt"))
-    }
-
-    /// Applies deltas to a staged snapshot, up to `revision`.
-    pub(crate) fn replay(
-        &mut self,
-        header: &StageHeader,
-        deltas: &[u8],
-        revision: i64,
-    ) -> CallResult<Snapshot> {
-        let mut snapshot = self.staged(&header.path)?;
-        self.files.remove(&header.path);
-        for delta in
-            serde_json::Deserializer::from_slice(deltas).into_iter::<Delta>().map_while(Result::ok)
-        {
-            if !delta.continues(snapshot.point) {
-                return violation(format!("{delta:?} is replayed on {:?}", snapshot.point));
-            }
-            snapshot.point.revision = snapshot.point.revision.max(delta.to.min(revision));
-        }
-        if snapshot.point.revision != revision {
-            return failed(Kind::ChecksumMismatch, "the deltas do not lead to the revision");
-        }
-        self.stage(header, &snapshot.to_bytes())?;
-        Ok(snapshot)
     }
 }
 

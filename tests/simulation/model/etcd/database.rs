@@ -1,5 +1,7 @@
 //! The contents and the size of the database.
 
+use std::collections::BTreeSet;
+
 use formats::name::NodeKey;
 use serde::{Deserialize, Serialize};
 
@@ -29,6 +31,7 @@ pub(crate) struct Database {
     /// The size of the revisions that a compaction discards.
     pub(crate) history_bytes: i64,
     pub(crate) has_space_alarm: bool,
+    pub(crate) removed_members: BTreeSet<u64>,
 }
 
 impl World {
@@ -47,6 +50,7 @@ impl World {
             ..Database::default()
         };
         self.member_list.clear();
+        self.served_revision = 0;
         self.cluster_id += 1;
         self.cluster_minor = self.desired.version.minor;
         (self.acknowledged, self.leader, self.downgrade_target, self.disrupted) =

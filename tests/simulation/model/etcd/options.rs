@@ -2,8 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use crate::model::restore::FORCE_NEW_CLUSTER;
-
 /// Parses a configuration file. A nested option is named `section.option`.
 pub(super) fn parse(text: &str) -> BTreeMap<String, String> {
     let mut block = String::new();
@@ -35,6 +33,11 @@ pub(super) fn data_paths(options: &BTreeMap<String, String>) -> [String; 2] {
 pub(super) fn without_bootstrap_options(
     mut options: BTreeMap<String, String>,
 ) -> BTreeMap<String, String> {
-    options.retain(|name, _| !name.starts_with("initial-cluster") && name != FORCE_NEW_CLUSTER);
+    options.retain(|name, _| !name.starts_with("initial-cluster"));
+    // The first start after a restore skips this check, which only acts at a start.
+    options.remove("experimental-initial-corrupt-check");
+    if let Some(gates) = options.get_mut("feature-gates") {
+        *gates = gates.replace("InitialCorruptCheck=false", "InitialCorruptCheck=true");
+    }
     options
 }

@@ -74,6 +74,7 @@ impl World {
             }
         }
         self.acknowledged = index;
+        self.served_revision = self.point().revision;
         self.compact_logs();
         if self.recovery == Recovery::Restored {
             self.recovery = Recovery::None;

@@ -9,7 +9,6 @@ use semver::Version;
 use super::options::{data_paths, parse};
 use crate::model::{
     names,
-    restore::FORCE_NEW_CLUSTER,
     world::{CallResult, Data, Member, Process, World, violation},
 };
 
@@ -110,11 +109,6 @@ impl World {
                 None => return Ok(()),
             },
         };
-        if let Some(data) = self.hosts[key].data
-            && options.contains_key(FORCE_NEW_CLUSTER)
-        {
-            self.force_new_cluster(key, data)?;
-        }
         self.check_data_version(key, &version)?;
         let delay = self.random.pick(&[0, 0, 1, 3]);
         self.unit(key).process = Some(Process {

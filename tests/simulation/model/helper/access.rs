@@ -57,8 +57,10 @@ pub(super) async fn read_rules(
         .on_host(move |world, key| {
             let host = &world.hosts[key];
             let saved = host.files.get(&request.saved_path).map(|file| file.content.clone());
-            let current = (host.data.is_some() && host.data_paths[0] == request.data_path)
-                .then(|| world.database.rules.stored().to_json());
+            let own = world.directory_of(key);
+            let mut directories = own.iter().chain(&host.old_directories);
+            let current = directories.find(|found| found.path == request.data_path);
+            let current = current.map(|found| found.content.rules.stored().to_json());
             Ok(wire::ReadRulesResponse { rules: saved.into_iter().chain(current).collect() })
         })
         .await

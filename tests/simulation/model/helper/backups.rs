@@ -1,4 +1,4 @@
-//! Calls that take, list and stage backups.
+//! Calls that take and list backups.
 
 use std::collections::BTreeMap;
 
@@ -7,11 +7,13 @@ use formats::{
     name::Name,
 };
 use node::proto::{self as wire, failure::Kind};
-use planner::host::rendered_file::sha256;
-use tonic::{Status, Streaming};
+use tonic::Status;
 
 use super::{Answer, Helper};
-use crate::model::world::{failed, locked};
+use crate::model::{
+    names,
+    world::{CallError, failed},
+};
 
 pub(super) type SnapshotStream =
     tokio_stream::Iter<std::vec::IntoIter<Result<wire::ReadSnapshotResponse, Status>>>;
@@ -115,67 +117,26 @@ pub(super) async fn list_backups(
         .await
 }
 
-pub(super) async fn download_snapshot(
+pub(super) async fn back_up_cluster(
     helper: &Helper,
-    request: wire::DownloadSnapshotRequest,
-) -> Answer<wire::StageSnapshotResponse> {
-    helper
-        .on_host(move |world, key| match world.download(&request.url) {
-            Some(_) if world.damages_transfers => {
-                failed(Kind::DownloadFailed, "the body ends early")
-            }
-            Some(snapshot) => world.host(key).stage(&request.header.unwrap_or_default(), &snapshot),
-            None => failed(Kind::DownloadFailed, "the server returned 404"),
-        })
-        .await
-}
-
-pub(super) async fn stage_snapshot(
-    helper: &Helper,
-    mut parts: Streaming<wire::StageSnapshotRequest>,
-) -> Answer<wire::StageSnapshotResponse> {
-    use wire::stage_snapshot_request::Part;
-    let Some(Part::Header(header)) = parts.message().await?.and_then(|first| first.part) else {
-        return Err(Status::invalid_argument("no header"));
-    };
-    let mut bytes = Vec::new();
-    while let Some(Part::Chunk(chunk)) = parts.message().await?.and_then(|next| next.part) {
-        bytes.extend_from_slice(&chunk);
-    }
-    if locked(&helper.world).damages_transfers {
-        bytes.pop();
-    }
-    helper.on_host(move |world, key| world.host(key).stage(&header, &bytes)).await
-}
-
-pub(super) async fn replay_deltas(
-    helper: &Helper,
-    mut parts: Streaming<wire::ReplayDeltasRequest>,
-) -> Answer<wire::ReplayDeltasResponse> {
-    use wire::replay_deltas_request::Part;
-    let Some(Part::Header(header)) = parts.message().await?.and_then(|first| first.part) else {
-        return Err(Status::invalid_argument("no header"));
-    };
-    let mut bytes = Vec::new();
-    while let Some(Part::Chunk(chunk)) = parts.message().await?.and_then(|next| next.part) {
-        bytes.extend_from_slice(&chunk);
-    }
+    request: wire::BackUpClusterRequest,
+) -> Answer<wire::BackUpClusterResponse> {
     helper
         .on_host(move |world, key| {
-            for download in &header.downloads {
-                let Some(delta) = world.download(&download.url) else {
-                    return failed(Kind::DownloadFailed, "the server returned 404");
+            let mut results = Vec::new();
+            let schedule = names::CLUSTER.to_owned();
+            if let Ok(job) = world.job(key, &schedule)
+                && job.cluster_identity().id == request.cluster_id
+                && !request.skipped.contains(&schedule)
+            {
+                let (location, error) = match world.run_without_pruning(key, &job) {
+                    Ok(location) => (location, String::new()),
+                    Err(CallError::Failed(_, why)) => (String::new(), why),
+                    Err(other) => return Err(other),
                 };
-                bytes.extend(delta);
+                results.push(wire::ScheduleResult { schedule, location, error });
             }
-            let database = world
-                .host(key)
-                .replay(&header.staged.unwrap_or_default(), &bytes, header.revision)?
-                .to_text();
-            Ok(wire::ReplayDeltasResponse {
-                size: database.len() as u64,
-                sha256: sha256(database.as_bytes()),
-            })
+            Ok(wire::BackUpClusterResponse { results })
         })
         .await
 }

@@ -1,4 +1,4 @@
-//! Calls that take over, move, save or restore a member's data.
+//! Calls that take over, move or save a member's data.
 
 use node::proto::{self as wire, failure::Kind};
 use tonic::Response;
@@ -30,19 +30,6 @@ pub(super) async fn read_copies(
     request: wire::ReadCopiesRequest,
 ) -> Answer<wire::ReadCopiesResponse> {
     helper.on_host(move |world, key| Ok(world.read_copies(key, &request))).await
-}
-
-pub(super) async fn copy_data(
-    helper: &Helper,
-    request: wire::CopyDataRequest,
-) -> Answer<wire::CopyDataResponse> {
-    helper
-        .on_host(move |world, key| {
-            let (path, is_new) = world.copy_data(key, &request)?;
-            let outcome = if is_new { wire::Outcome::Added } else { wire::Outcome::NotNeeded };
-            Ok(wire::CopyDataResponse { outcome: outcome.into(), path })
-        })
-        .await
 }
 
 pub(super) async fn take_over(
@@ -84,8 +71,7 @@ pub(super) async fn retire_job(
 pub(super) async fn keep_snapshot(
     helper: &Helper,
     request: wire::KeepSnapshotRequest,
-) -> Answer<wire::StageSnapshotResponse> {
-    let wire::StageHeader { owner, path, .. } = request.header.unwrap_or_default();
+) -> Answer<wire::KeepSnapshotResponse> {
     helper
         .on_host(move |world, key| {
             world.require_quorum(key)?;
@@ -99,22 +85,8 @@ pub(super) async fn keep_snapshot(
                 group: "root".to_owned(),
                 ..File::default()
             };
-            Ok(wire::StageSnapshotResponse {
-                storage_version: String::new(),
-                has_authentication: false,
-                outcome: outcome(host.write(&owner, &path, kept)),
-            })
-        })
-        .await
-}
-
-pub(super) async fn restore_data(
-    helper: &Helper,
-    request: wire::RestoreDataRequest,
-) -> Answer<wire::RestoreDataResponse> {
-    helper
-        .on_host(move |world, key| {
-            Ok(wire::RestoreDataResponse { outcome: outcome(world.restore(key, &request)?) })
+            let is_changed = host.write(&request.owner, &request.path, kept);
+            Ok(wire::KeepSnapshotResponse { outcome: outcome(is_changed) })
         })
         .await
 }

@@ -8,6 +8,7 @@ mod certificates;
 mod data;
 mod host;
 mod members;
+mod restore;
 mod service;
 
 use std::time::Duration;
@@ -41,6 +42,12 @@ pub(crate) struct Helper {
     pub(crate) connection: u64,
 }
 
+/// A call, which can outlive its connection.
+struct Call {
+    world: Shared,
+    location: Location,
+}
+
 impl Drop for Helper {
     /// A lock is released when its holder exits.
     fn drop(&mut self) {
@@ -63,6 +70,13 @@ impl World {
             Location::Host(key) => self.host(key).latency.next(seed, key.as_str()),
             Location::Ca(authority) => self.ca(*authority).latency.next(seed, "ca"),
         }
+    }
+
+    fn count_call(&mut self) {
+        if self.calls_until_kill == Some(0) {
+            self.kill.notify_waiters();
+        }
+        self.calls_until_kill = self.calls_until_kill.and_then(|count| count.checked_sub(1));
     }
 
     fn ca_at(&mut self, location: &Location) -> CallResult<&mut CaCopy> {
@@ -100,7 +114,7 @@ fn status(world: &Shared, error: CallError) -> Status {
     Status::with_details(Code::Aborted, message, failure.encode_to_vec().into())
 }
 
-impl Helper {
+impl Call {
     /// Runs `work` after the call's latency. It runs even if the caller is killed meanwhile.
     async fn perform<T: Send + 'static>(
         &self,
@@ -128,7 +142,36 @@ impl Helper {
         let Location::Host(key) = self.location.clone() else {
             return self.unexpected("a change on the host of an unmanaged CA");
         };
-        self.perform(move |world| work(world, &key)).await
+        self.perform(move |world| {
+            let result = work(world, &key);
+            world.count_call();
+            result
+        })
+        .await
+    }
+
+    fn unexpected<T>(&self, call: &str) -> Answer<T> {
+        Err(status(&self.world, CallError::Violation(format!("unexpected call: {call}"))))
+    }
+}
+
+impl Helper {
+    fn call(&self) -> Call {
+        Call { world: self.world.clone(), location: self.location.clone() }
+    }
+
+    async fn perform<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut World) -> CallResult<T> + Send + 'static,
+    ) -> Answer<T> {
+        self.call().perform(work).await
+    }
+
+    async fn on_host<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut World, &NodeKey) -> CallResult<T> + Send + 'static,
+    ) -> Answer<T> {
+        self.call().on_host(work).await
     }
 
     /// Runs `work` on the host's copy of a CA.
@@ -142,6 +185,6 @@ impl Helper {
 
     /// Fails the run: no resource has a reason to make this call.
     fn unexpected<T>(&self, call: &str) -> Answer<T> {
-        Err(status(&self.world, CallError::Violation(format!("unexpected call: {call}"))))
+        self.call().unexpected(call)
     }
 }

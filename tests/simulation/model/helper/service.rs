@@ -3,7 +3,7 @@
 use node::proto::{self as wire, node_server::Node};
 use tonic::{Request, Status, Streaming};
 
-use super::{Answer, Helper, access, backups, ca, certificates, data, host, members};
+use super::{Answer, Helper, access, backups, ca, certificates, data, host, members, restore};
 
 #[tonic::async_trait]
 impl Node for Helper {
@@ -221,13 +221,6 @@ impl Node for Helper {
         data::read_copies(self, request.into_inner()).await
     }
 
-    async fn copy_data(
-        &self,
-        request: Request<wire::CopyDataRequest>,
-    ) -> Answer<wire::CopyDataResponse> {
-        data::copy_data(self, request.into_inner()).await
-    }
-
     async fn take_over(
         &self,
         request: Request<wire::TakeOverRequest>,
@@ -300,36 +293,70 @@ impl Node for Helper {
     async fn keep_snapshot(
         &self,
         request: Request<wire::KeepSnapshotRequest>,
-    ) -> Answer<wire::StageSnapshotResponse> {
+    ) -> Answer<wire::KeepSnapshotResponse> {
         data::keep_snapshot(self, request.into_inner()).await
+    }
+
+    async fn back_up_cluster(
+        &self,
+        request: Request<wire::BackUpClusterRequest>,
+    ) -> Answer<wire::BackUpClusterResponse> {
+        backups::back_up_cluster(self, request.into_inner()).await
     }
 
     async fn stage_snapshot(
         &self,
         request: Request<Streaming<wire::StageSnapshotRequest>>,
-    ) -> Answer<wire::StageSnapshotResponse> {
-        backups::stage_snapshot(self, request.into_inner()).await
-    }
-
-    async fn replay_deltas(
-        &self,
-        request: Request<Streaming<wire::ReplayDeltasRequest>>,
-    ) -> Answer<wire::ReplayDeltasResponse> {
-        backups::replay_deltas(self, request.into_inner()).await
+    ) -> Answer<wire::RestoreResponse> {
+        restore::stage_snapshot(self, request.into_inner()).await
     }
 
     async fn download_snapshot(
         &self,
         request: Request<wire::DownloadSnapshotRequest>,
-    ) -> Answer<wire::StageSnapshotResponse> {
-        backups::download_snapshot(self, request.into_inner()).await
+    ) -> Answer<wire::RestoreResponse> {
+        restore::download_snapshot(self, request.into_inner()).await
     }
 
-    async fn restore_data(
+    async fn stage_member(
         &self,
-        request: Request<wire::RestoreDataRequest>,
-    ) -> Answer<wire::RestoreDataResponse> {
-        data::restore_data(self, request.into_inner()).await
+        request: Request<wire::StageMemberRequest>,
+    ) -> Answer<wire::RestoreResponse> {
+        restore::stage_member(self, request.into_inner()).await
+    }
+
+    type ReplayDeltasStream = restore::ReplayStream;
+
+    async fn replay_deltas(
+        &self,
+        request: Request<Streaming<wire::ReplayDeltasRequest>>,
+    ) -> Answer<Self::ReplayDeltasStream> {
+        restore::replay_deltas(self, request.into_inner()).await
+    }
+
+    async fn prepare_database(
+        &self,
+        request: Request<wire::PrepareDatabaseRequest>,
+    ) -> Answer<wire::PrepareDatabaseResponse> {
+        restore::prepare_database(self, request.into_inner()).await
+    }
+
+    async fn build_data(
+        &self,
+        request: Request<wire::BuildDataRequest>,
+    ) -> Answer<wire::RestoreResponse> {
+        restore::build_data(self, request.into_inner()).await
+    }
+
+    async fn install_data(
+        &self,
+        request: Request<wire::InstallDataRequest>,
+    ) -> Answer<wire::InstallDataResponse> {
+        restore::install_data(self, request.into_inner()).await
+    }
+
+    async fn discard_staged(&self, _: Request<wire::Staging>) -> Answer<wire::RestoreResponse> {
+        restore::discard_staged(self).await
     }
 
     async fn probe_engine(

@@ -3,7 +3,10 @@
 //! be compared.
 
 use super::{Check, Finding};
-use crate::product::{events::latest, run::Run};
+use crate::{
+    model::copies::Damage,
+    product::{events::latest, run::Run},
+};
 
 /// The words with which a plan admits that it has not looked at the bucket.
 const BUCKET_NOT_COMPARED: &str = "No backup was compared";
@@ -16,7 +19,9 @@ impl Run {
         let reachable = world.hosts.iter().filter(|(_, host)| host.answers());
         let on_disks = reachable.flat_map(|(key, host)| {
             let surviving = host.old_directories.iter().filter(|old| !old.is_set_aside());
-            surviving.map(|old| old.content.point).chain(world.point_of(key))
+            let readable = surviving.filter(|old| old.damage == Damage::None);
+            let own = world.point_of(key).filter(|_| host.damage == Damage::None);
+            readable.map(|old| old.content.point).chain(own)
         });
         let in_bucket = latest(&world).filter(|_| !advice.contains(BUCKET_NOT_COMPARED));
         user.newest_copy = on_disks.chain(in_bucket).max();

@@ -3,6 +3,7 @@
 use std::{
     fs::File,
     io::{self, Read},
+    ops::RangeInclusive,
     os::unix::fs::FileExt,
 };
 
@@ -20,6 +21,12 @@ const FREE_LIST_AT: usize = 32;
 const PAGE_COUNT_AT: usize = 40;
 const TRANSACTION_AT: usize = 48;
 const CHECKSUM_AT: usize = 56;
+
+/// The flags in the header of a meta page.
+const META_FLAGS: u64 = 0x04;
+
+/// The page sizes at which the second meta page is searched (`getPageSizeFromSecondMeta`).
+const PAGE_SIZE_BITS: RangeInclusive<u32> = 9..=24;
 
 /// The page ID that tells bbolt to derive the free list.
 const NO_FREE_LIST: u64 = u64::MAX;
@@ -43,6 +50,27 @@ fn read_meta(file: &File, page_at: usize) -> io::Result<Meta> {
     Ok(meta)
 }
 
+/// The meta record of the last complete transaction. A power cut can tear the page that was being
+/// written, so one valid page is enough, as it is for bbolt.
+fn current_meta(file: &File) -> io::Result<Meta> {
+    let first = match read_meta(file, 0) {
+        Ok(first) => first,
+        Err(error) => {
+            let mut seconds = PAGE_SIZE_BITS.filter_map(|bits| {
+                let meta = read_meta(file, 1 << bits).ok()?;
+                (number(&meta, PAGE_SIZE_AT, 4).ok()? == 1 << bits).then_some(meta)
+            });
+            return seconds.next().ok_or(error);
+        }
+    };
+    match read_meta(file, length(&first, PAGE_SIZE_AT, 4)?) {
+        Ok(second) if number(&second, TRANSACTION_AT, 8)? > number(&first, TRANSACTION_AT, 8)? => {
+            Ok(second)
+        }
+        _ => Ok(first),
+    }
+}
+
 pub(super) struct Pages {
     file: File,
     meta: Meta,
@@ -53,11 +81,8 @@ pub(super) struct Pages {
 
 impl Pages {
     pub(super) fn new(file: File) -> io::Result<Self> {
-        let first = read_meta(&file, 0)?;
-        let page_bytes = length(&first, PAGE_SIZE_AT, 4)?;
-        let second = read_meta(&file, page_bytes)?;
-        let is_second = number(&second, TRANSACTION_AT, 8)? > number(&first, TRANSACTION_AT, 8)?;
-        let meta = if is_second { second } else { first };
+        let meta = current_meta(&file)?;
+        let page_bytes = length(&meta, PAGE_SIZE_AT, 4)?;
         let count = number(&meta, PAGE_COUNT_AT, 8)?;
         if page_bytes < 512 || count > file.metadata()?.len() / page_bytes as u64 {
             return Err(corrupt("it is shorter than its pages"));
@@ -65,12 +90,9 @@ impl Pages {
         Ok(Self { file, meta, page_bytes, count })
     }
 
-    /// A file with only the meta pages of this one.
-    pub(super) fn empty_copy(&self, file: File) -> io::Result<Self> {
-        let mut metas = vec![0; 2 * self.page_bytes];
-        self.file.read_exact_at(&mut metas, 0)?;
-        file.write_all_at(&metas, 0)?;
-        Ok(Self { file, count: 2, ..*self })
+    /// An empty file with the settings of this one. [`Self::commit`] writes its meta pages.
+    pub(super) fn empty_copy(&self, file: File) -> Self {
+        Self { file, count: 2, ..*self }
     }
 
     /// The page ID of the tree that lists the buckets.
@@ -86,24 +108,32 @@ impl Pages {
         id * self.page_bytes as u64
     }
 
+    pub(super) fn count(&self) -> u64 {
+        self.count
+    }
+
     pub(super) fn read(&self, id: u64) -> io::Result<Node> {
-        let read = |pages: usize| {
+        Node::decode(self.read_bytes(id, &mut Vec::new())?)
+    }
+
+    /// Reads a page and its overflow pages into `buffer`, which only ever grows.
+    pub(super) fn read_bytes<'a>(&self, id: u64, buffer: &'a mut Vec<u8>) -> io::Result<&'a [u8]> {
+        let read = |buffer: &mut Vec<u8>, skipped: usize, pages: usize| {
             if id.saturating_add(pages as u64) > self.count {
                 return Err(corrupt("a page is outside the file"));
             }
-            let mut bytes = vec![0; pages * self.page_bytes];
-            self.file.read_exact_at(&mut bytes, self.offset(id))?;
-            Ok(bytes)
+            buffer.resize(buffer.len().max(pages * self.page_bytes), 0);
+            let rest = &mut buffer[skipped * self.page_bytes..pages * self.page_bytes];
+            self.file.read_exact_at(rest, self.offset(id + skipped as u64))
         };
-        let first = read(1)?;
+        read(buffer, 0, 1)?;
         // A running member may have reused the page for a part of a value, which has no header.
-        if number(&first, 0, 8)? != id {
+        if number(buffer, 0, 8)? != id {
             return Err(corrupt("a page has another ID"));
         }
-        match length(&first, 12, 4)? {
-            0 => Node::decode(&first),
-            overflow => Node::decode(&read(1 + overflow)?),
-        }
+        let pages = 1 + length(buffer, 12, 4)?;
+        read(buffer, 1, pages)?;
+        Ok(&buffer[..pages * self.page_bytes])
     }
 
     /// Returns the ID of the new page.
@@ -125,7 +155,9 @@ impl Pages {
         let sum = checksum(&self.meta);
         self.meta[CHECKSUM_AT..].copy_from_slice(&sum.to_le_bytes());
         for id in [0, 1] {
-            self.file.write_all_at(&self.meta, self.offset(id) + HEADER_BYTES as u64)?;
+            let header = [id, META_FLAGS].map(u64::to_le_bytes);
+            self.file
+                .write_all_at(&[header.as_flattened(), &self.meta].concat(), self.offset(id))?;
         }
         let size = self.offset(self.count);
         self.file.set_len(size)?;
@@ -134,15 +166,17 @@ impl Pages {
 }
 
 /// A complete database, without the checksum that a snapshot ends in.
-#[must_use = "etcdutl rejects a snapshot without its checksum"]
 pub(crate) struct WithoutChecksum {
     file: File,
     size: u64,
 }
 
 impl WithoutChecksum {
-    /// Appends the checksum. Returns the size without it, and the checksum in hex. The file is not
-    /// synced, because an interrupted restore stages it again.
+    pub(crate) fn size_bytes(&self) -> u64 {
+        self.size
+    }
+
+    /// Appends the checksum. Returns the size without it, and the checksum in hex.
     pub(crate) fn append_checksum(self) -> io::Result<(u64, String)> {
         let Self { mut file, size } = self;
         let mut hash = Context::new(&SHA256);

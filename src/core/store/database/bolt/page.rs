@@ -10,11 +10,8 @@ const ELEMENT_BYTES: usize = 16;
 const BRANCH: u64 = 0x01;
 const LEAF: u64 = 0x02;
 
-pub(super) fn corrupt(why: &str) -> io::Error {
-    io::Error::new(
-        io::ErrorKind::InvalidData,
-        format!("the snapshot is not a valid database: {why}"),
-    )
+pub(in crate::database) fn corrupt(why: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("the database is corrupt: {why}"))
 }
 
 fn slice(bytes: &[u8], at: usize, length: usize) -> io::Result<&[u8]> {
@@ -58,15 +55,29 @@ pub(super) struct Node {
     pub(super) elements: Vec<Element>,
 }
 
-impl Node {
-    pub(super) fn decode(page: &[u8]) -> io::Result<Self> {
+/// An [`Element`] that is still in its page.
+#[derive(Clone, Copy)]
+pub(super) struct ElementRef<'a> {
+    pub(super) key: &'a [u8],
+    pub(super) value: &'a [u8],
+    pub(super) tag: u64,
+}
+
+/// A [`Node`] whose keys and values are not copied.
+pub(super) struct NodeRef<'a> {
+    pub(super) is_leaf: bool,
+    pub(super) elements: Vec<ElementRef<'a>>,
+}
+
+impl<'a> NodeRef<'a> {
+    pub(super) fn decode(page: &'a [u8]) -> io::Result<Self> {
         let is_leaf = match number(page, 8, 2)? {
             LEAF => true,
             BRANCH => false,
             _ => return Err(corrupt("a page is neither a branch nor a leaf")),
         };
         let mut unclaimed_bytes = page.len();
-        let element = |index: usize| -> io::Result<Element> {
+        let element = |index: usize| -> io::Result<ElementRef<'a>> {
             let at = HEADER_BYTES + index * ELEMENT_BYTES;
             let field = |offset: usize| length(page, at + offset, 4);
             let (tag, offset, key_bytes, value_bytes) = if is_leaf {
@@ -80,10 +91,22 @@ impl Node {
             unclaimed_bytes = unclaimed_bytes
                 .checked_sub(key_bytes + value_bytes)
                 .ok_or_else(|| corrupt("the elements of a page overlap"))?;
-            Ok(Element { key: key.to_vec(), value: value.to_vec(), tag })
+            Ok(ElementRef { key, value, tag })
         };
         let elements = (0..length(page, 10, 2)?).map(element).collect::<io::Result<_>>()?;
         Ok(Self { is_leaf, elements })
+    }
+}
+
+impl Node {
+    pub(super) fn decode(page: &[u8]) -> io::Result<Self> {
+        let NodeRef { is_leaf, elements } = NodeRef::decode(page)?;
+        let elements = elements.into_iter().map(|ElementRef { key, value, tag }| Element {
+            key: key.to_vec(),
+            value: value.to_vec(),
+            tag,
+        });
+        Ok(Self { is_leaf, elements: elements.collect() })
     }
 
     /// Its encoded size in bytes, without padding.

@@ -7,11 +7,11 @@ use std::{
 };
 
 use property::{Generator, assert_error, check};
-use tempfile::NamedTempFile;
 
 use super::{
     Database,
     file::Pages,
+    fixture::{PAGE_BYTES, empty_database, file_with},
     page::{Element, Node},
 };
 use crate::database::{
@@ -19,9 +19,6 @@ use crate::database::{
     line::{Key, Line},
     replay,
 };
-
-/// The smallest page size, at which a few keys already need branches.
-const PAGE_BYTES: usize = 512;
 
 const DELTA: &str = r#"{"begin":{"format":1,"timeline":"a.0","from":1,"to":3}}
 {"lease":{"id":7,"ttl_s":60}}
@@ -38,32 +35,6 @@ fn node(random: &mut Generator) -> Node {
         tag: random.number() >> if is_leaf { 32 } else { 0 },
     });
     Node { is_leaf, elements }
-}
-
-/// A database with etcd's buckets, all empty and inline.
-fn empty_database() -> Vec<u8> {
-    let leaf = |elements| Node { is_leaf: true, elements };
-    let inline = leaf(Vec::new()).encode(0, 16).expect("a page");
-    let buckets = ["alarm", "key", "lease", "meta"].map(|name| Element {
-        key: name.into(),
-        value: [vec![0; 16], inline.clone()].concat(),
-        tag: 1,
-    });
-    let mut meta = [0xED0C_DAED_u32, 2, 512, 0].map(u32::to_le_bytes).concat();
-    // The root page, its sequence, the free list, the number of pages and the transaction.
-    meta.extend([2, 0, u64::MAX, 3, 1].map(u64::to_le_bytes).concat());
-    let fnv = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
-    let checksum = meta.iter().fold(0xcbf2_9ce4_8422_2325, fnv);
-    let mut page = [vec![0; 16], meta, checksum.to_le_bytes().to_vec()].concat();
-    page.resize(PAGE_BYTES, 0);
-    let root = leaf(buckets.to_vec()).encode(2, PAGE_BYTES);
-    [page.repeat(2), root.expect("a page")].concat()
-}
-
-fn file_with(bytes: &[u8]) -> NamedTempFile {
-    let file = NamedTempFile::new().expect("a temporary file");
-    fs::write(file.path(), bytes).expect("a writable file");
-    file
 }
 
 #[test]
@@ -119,6 +90,7 @@ fn branches_that_share_their_children_are_rejected() {
     drop(pages.commit(root).expect("a writable file"));
     let database = Database::open(file.path()).expect("a database");
     assert_error(database.read(b"key"), "share a page");
+    assert_error(database.verify(), "out of order");
     assert_error(
         database.visit_backwards(b"key", |_, _| ControlFlow::Continue(())),
         "share a page",
@@ -198,7 +170,7 @@ fn damaged_input_never_reaches_a_revision_that_it_lacks() {
     check(
         500,
         // The rest of the root page is padding.
-        |random| (2 * PAGE_BYTES + random.below(200), random.byte()),
+        |random| (2 * PAGE_BYTES + random.below(520), random.byte()),
         |(at, byte)| {
             let mut damaged = database.clone();
             damaged[at] = byte;

@@ -9,14 +9,14 @@ use super::{
 
 /// A bucket's value starts with its root page ID and its sequence. If the ID is 0, its only page
 /// follows.
-const BUCKET_HEADER_BYTES: usize = 16;
+pub(super) const BUCKET_HEADER_BYTES: usize = 16;
 
 /// The depth limit, which stops the traversal of a cycle. No real tree is nearly as deep.
-const MAX_DEPTH: usize = 32;
+pub(super) const MAX_DEPTH: usize = 32;
 
 /// A snapshot, or the database of a member.
 pub struct Database {
-    pages: Pages,
+    pub(super) pages: Pages,
     buckets: Vec<Element>,
 }
 
@@ -38,8 +38,19 @@ impl Database {
     }
 
     /// A database in `file` with the same buckets. [`Self::commit`] must replace all of them.
-    pub(crate) fn empty_copy(&self, file: File) -> io::Result<Self> {
-        Ok(Self { pages: self.pages.empty_copy(file)?, buckets: self.buckets.clone() })
+    pub(crate) fn empty_copy(&self, file: File) -> Self {
+        Self { pages: self.pages.empty_copy(file), buckets: self.buckets.clone() }
+    }
+
+    /// Takes over the list of buckets from `other`. [`Self::commit`] must replace all of them,
+    /// except those in `kept`, which keep their own content.
+    pub(crate) fn take_buckets(&mut self, other: &Self, kept: &[&[u8]]) -> io::Result<()> {
+        let mut buckets = other.buckets.clone();
+        for name in kept {
+            buckets[other.position(name)?] = self.buckets[self.position(name)?].clone();
+        }
+        self.buckets = buckets;
+        Ok(())
     }
 
     /// The size of its pages. The file of a member is longer.
@@ -209,6 +220,17 @@ impl Appender {
         for (key, value) in content {
             bucket.push(database, key, value)?;
         }
+        Ok(bucket)
+    }
+
+    /// An appender that holds a bucket of another database.
+    pub(crate) fn copy(
+        database: &mut Database,
+        source: &Database,
+        name: &[u8],
+    ) -> io::Result<Self> {
+        let mut bucket = Self::empty();
+        source.visit(name, &mut |key, value| bucket.push(database, key, value))?;
         Ok(bucket)
     }
 

@@ -77,6 +77,8 @@ pub struct Change {
     pub is_withdrawal: bool,
     /// The state has the restore trigger already, whatever hosts that joined since have recorded.
     pub is_restore_applied: bool,
+    /// Restored members start without comparing their hashes, because the apply does that.
+    pub(crate) skips_initial_check: bool,
     /// Fingerprints of the certificates that the change replaces.
     pub replaced: BTreeSet<String>,
     /// The configured version, while the spec has an intermediate one.

@@ -1,12 +1,17 @@
 //! Chooses the copy to recover from, and reports how certain that choice is.
 
-use std::cmp::Ordering;
+use std::cmp::{Ordering, Reverse};
 
 use formats::{backup::BucketCopy, etcd::quorum::Quorum};
 
 use super::{
-    Copies, DataCopy, Place, Revision, printable,
-    route::{self, Instruction, Instruction::Note, recover_command},
+    Copies, DataCopy, Place, Revision, history, printable,
+    route::{
+        self, Instruction,
+        Instruction::{Note, Step},
+        recover_command,
+    },
+    unfinished,
 };
 use crate::{
     etcd_cluster::{
@@ -30,7 +35,8 @@ impl Advice {
     /// `buckets` lists backups in addition to those that the hosts have reported.
     pub(crate) fn of(state: &ClusterState<'_>, buckets: &[BucketCopy]) -> Self {
         let copies = Copies::of(state, buckets);
-        let instructions = instructions(state, &copies);
+        let instructions = unfinished::instructions(state, &copies)
+            .unwrap_or_else(|| instructions(state, &copies));
         Self { copies, instructions }
     }
 
@@ -57,7 +63,7 @@ fn instructions(state: &ClusterState<'_>, copies: &Copies) -> Vec<Instruction> {
     let is_usable = |copy: &&DataCopy| {
         matches!(copy.place, Place::Member(_))
             && copy.incarnation >= Some(copies.current)
-            && copy.database.as_ref().is_none_or(|database| database.error.is_empty())
+            && copy.is_readable()
     };
     let members: Vec<&NodeKey> =
         copies.all.iter().filter(is_usable).filter_map(DataCopy::node).collect();
@@ -98,12 +104,50 @@ fn best_copy(copies: &Copies, is_candidate: impl Fn(&DataCopy) -> bool) -> Optio
     candidates.max_by_key(|copy| copies.rank(copy))
 }
 
+fn is_candidate_on_host(copy: &DataCopy) -> bool {
+    matches!(copy.place, Place::Member(_) | Place::Directory { is_own: true, .. })
+        && copy.revision.known().is_some()
+        && copy.is_readable()
+}
+
+/// The instructions if the `best` copy on a host is unverified, and another one has a different
+/// history. Their revisions cannot be compared, so none is chosen.
+fn disagreement(
+    state: &ClusterState<'_>,
+    copies: &Copies,
+    best: &DataCopy,
+) -> Option<Vec<Instruction>> {
+    let is_rival = |copy: &&DataCopy| {
+        is_candidate_on_host(copy) && copies.position(copy).0 == copies.position(best).0
+    };
+    let mut rivals: Vec<&DataCopy> = copies.all.iter().filter(is_rival).collect();
+    rivals.sort_by_key(|copy| Reverse(copies.rank(copy)));
+    let groups = history::group(&rivals);
+    if groups.len() < 2 || best.incarnation.is_some() {
+        return None;
+    }
+    let mut all = vec![Note(
+        "The disks disagree: they belong to different histories of the cluster, such as those \
+         before and after a recovery. A higher revision does not make one of them newer, so none \
+         is chosen."
+            .to_owned(),
+    )];
+    all.push(Step("Find out which history the clients have used last:".to_owned()));
+    all.extend(history::describe(&groups).into_iter().map(Instruction::Run));
+    all.push(Step(format!(
+        "Unmount or rename the directories of the other histories, and run \
+         `terraform-provider-etcd doctor {}` again.",
+        state.desired.name
+    )));
+    Some(all)
+}
+
 fn recovery(state: &ClusterState<'_>, copies: &Copies) -> Vec<Instruction> {
-    let on_host = best_copy(copies, |copy| {
-        matches!(copy.place, Place::Member(_) | Place::Directory { is_own: true, .. })
-            && copy.revision.known().is_some()
-    });
+    let on_host = best_copy(copies, is_candidate_on_host);
     let backup = best_copy(copies, |copy| matches!(copy.place, Place::Bucket(_)));
+    if let Some(instructions) = on_host.and_then(|best| disagreement(state, copies, best)) {
+        return instructions;
+    }
     let is_unread = |copy: &DataCopy| {
         copy.database.is_none() && matches!(copy.place, Place::Member(_) | Place::Directory { .. })
     };
@@ -178,30 +222,35 @@ fn needs_backup_revision(copies: &Copies, host: &DataCopy, backup: &DataCopy) ->
 }
 
 fn verdict(state: &ClusterState<'_>, copies: &Copies, chosen: &DataCopy) -> String {
-    let others: Vec<&DataCopy> = competing_copies(copies, chosen)
-        .filter(|other| !matches!(other.place, Place::SetAside { .. }))
-        .collect();
-    let reason = if chosen.revision.known().is_none() {
-        "No host has data of the current incarnation. The backup's revision could not be read, so \
-         check it with the command below before you start."
-    } else if others.is_empty() {
-        "It is the only current copy that can be read."
-    } else if others.iter().all(|other| chosen.proven_order(other) == Some(Ordering::Greater)) {
-        "It is newer than every other current copy that can be read."
-    } else if others.iter().all(|other| chosen.proven_order(other).is_some()) {
-        "No other current copy that can be read is newer."
-    } else {
+    let Comparison { newer, higher, unordered, equal, older } = Comparison::of(copies, chosen);
+    let (moved, ahead): (Vec<&DataCopy>, Vec<&DataCopy>) = newer
+        .into_iter()
+        .chain(higher)
+        .partition(|other| matches!(other.place, Place::SetAside { .. }));
+    let ahead: Vec<&str> = ahead.iter().map(|other| other.label.as_str()).collect();
+    let reason = if !ahead.is_empty() {
+        &format!(
+            "It is the best copy that is known to be this cluster's and to be readable. Check \
+             these first, which have a higher known revision: {}.",
+            ahead.join("; ")
+        )
+    } else if chosen.revision.known().is_none() {
+        "No host has readable data of the current incarnation. The backup's revision could not be \
+         read, so check it with the command below before you start."
+    } else if !unordered.is_empty() {
         "No current copy has a higher known revision. That proves no order, because \"or later\" \
          is only a lower bound."
+    } else if !equal.is_empty() {
+        "No other current copy that can be read is newer."
+    } else if !older.is_empty() {
+        "It is newer than every other current copy that can be read."
+    } else {
+        "It is the only current copy that can be read."
     };
     let mut sentences = vec![format!("Recover from {}. {reason}", chosen.label)];
     sentences.extend(uncompared_backups(state, copies));
     sentences.extend(caveat(copies, chosen));
-    let moved = best_copy(copies, |copy| {
-        matches!(copy.place, Place::SetAside { is_own: true, .. })
-            && copy.revision.known().is_some()
-            && copies.position(copy) > copies.position(chosen)
-    });
+    let moved = best_copy(copies, |copy| moved.contains(&copy));
     if let Some(moved) = moved
         && let Some(key) = moved.node()
     {
@@ -231,15 +280,38 @@ fn with_caveat(copies: &Copies, copy: &DataCopy) -> String {
     }
 }
 
-/// The other copies that could have writes of this cluster. An unreachable host is reported anyway.
-fn competing_copies<'a>(
-    copies: &'a Copies,
-    chosen: &'a DataCopy,
-) -> impl Iterator<Item = &'a DataCopy> {
-    copies.all.iter().filter(move |other| {
-        *other != chosen
-            && !matches!(other.place, Place::Unreachable(_) | Place::SetAside { is_own: false, .. })
-    })
+/// The other copies that could have writes of this cluster, relative to a chosen one. Every
+/// sentence about their order comes from here. An unreachable host is reported anyway.
+#[derive(Default)]
+struct Comparison<'a> {
+    /// Proven to have writes that the chosen copy lacks.
+    newer: Vec<&'a DataCopy>,
+    /// Not proven to, but with a higher known revision.
+    higher: Vec<&'a DataCopy>,
+    unordered: Vec<&'a DataCopy>,
+    equal: Vec<&'a DataCopy>,
+    older: Vec<&'a DataCopy>,
+}
+
+impl<'a> Comparison<'a> {
+    fn of(copies: &'a Copies, chosen: &DataCopy) -> Self {
+        let mut comparison = Self::default();
+        for other in copies.all.iter().filter(|other| *other != chosen) {
+            let is_higher = other.revision.known().is_some()
+                && copies.position(other) > copies.position(chosen);
+            let group = match (&other.place, chosen.proven_order(other)) {
+                (Place::Unreachable(_) | Place::SetAside { is_own: false, .. }, _) => continue,
+                (_, Some(Ordering::Greater)) => &mut comparison.older,
+                (_, Some(_)) => &mut comparison.equal,
+                _ if other.proven_order(chosen) == Some(Ordering::Greater) => &mut comparison.newer,
+                _ if is_higher => &mut comparison.higher,
+                (Place::SetAside { .. }, _) => continue,
+                _ => &mut comparison.unordered,
+            };
+            group.push(other);
+        }
+        comparison
+    }
 }
 
 /// The risk of recovering from a copy, regardless of the other copies.
@@ -270,22 +342,7 @@ pub(crate) fn recovery_warning(
     copies: &Copies,
     chosen: &DataCopy,
 ) -> Option<(&'static str, String)> {
-    let mut newer = Vec::new();
-    let mut higher = Vec::new();
-    let mut unordered = Vec::new();
-    for other in
-        competing_copies(copies, chosen).filter(|other| chosen.proven_order(other).is_none())
-    {
-        let is_higher =
-            other.revision.known().is_some() && copies.position(other) > copies.position(chosen);
-        if other.proven_order(chosen) == Some(Ordering::Greater) {
-            newer.push(other);
-        } else if is_higher {
-            higher.push(other);
-        } else if !matches!(other.place, Place::SetAside { .. }) {
-            unordered.push(other);
-        }
-    }
+    let Comparison { newer, higher, unordered, .. } = Comparison::of(copies, chosen);
     let caveat = caveat(copies, chosen);
     let summary = match (&newer[..], &higher[..]) {
         ([_, ..], _) => "another copy of the data is newer",

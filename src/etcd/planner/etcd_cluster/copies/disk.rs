@@ -6,7 +6,7 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         spec::{restore::DiskSource, trust::Trust},
-        state::hosts::unmanaged::is_unmanaged_data,
+        state::{cluster::ClusterState, hosts::unmanaged::is_unmanaged_data},
     },
     name::NodeKey,
     observation::{
@@ -35,15 +35,16 @@ pub fn has_unmanaged_data(desired: &Desired, observed: &Observed) -> bool {
     })
 }
 
-/// The directories that a creation moves aside before its first step. The log of a member comes
-/// before its data.
-pub fn old_directories(desired: &Desired, observed: &Observed) -> Vec<(NodeKey, String)> {
+/// The directories that a creation moves aside once it has verified its data. The log of a member
+/// comes before its data.
+pub fn old_directories(state: &ClusterState<'_>) -> Vec<(NodeKey, String)> {
+    let desired = state.desired;
     if !replaces_old_directories(desired) {
         return Vec::new();
     }
     let mut found = Vec::new();
     for key in desired.nodes.keys() {
-        let Some(host) = observed.host(key) else { continue };
+        let Some(host) = state.host(key) else { continue };
         let paths = desired.paths(key).directories().into_iter().rev();
         let old = paths.filter(|path| host.files.get(path).is_some_and(is_unmanaged_data));
         found.extend(old.map(|path| (key.clone(), path)));
@@ -71,11 +72,11 @@ pub fn find_database<'a>(
         let label = desired.label(key);
         let unreadable = copies.databases.iter().find(|database| database.path == data_path);
         let cause = match (source.revision, unreadable) {
-            (Some(revision), _) => format!("{label} has no database at revision {revision}"),
-            (None, Some(database)) => {
+            (_, Some(database)) if !database.error.is_empty() => {
                 format!("the database in {data_path} on {label} cannot be read: {}", database.error)
             }
-            (None, None) => format!("{label} has no data in {data_path}"),
+            (Some(revision), _) => format!("{label} has no database at revision {revision}"),
+            (None, _) => format!("{label} has no data in {data_path}"),
         };
         let choice = |database: &DatabaseFact| {
             let source = DiskSource { key: key.clone(), revision: Some(database.revision) };

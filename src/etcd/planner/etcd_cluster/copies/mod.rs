@@ -19,9 +19,11 @@
 
 mod advice;
 mod disk;
+mod history;
 mod route;
 #[cfg(test)]
 mod tests;
+mod unfinished;
 
 use std::{cmp::Ordering, collections::BTreeSet, fmt};
 
@@ -35,11 +37,14 @@ pub use advice::Advice;
 pub(crate) use advice::{recovery_warning, uncompared_backups};
 pub(crate) use disk::replaces_old_directories;
 pub use disk::{find_database, has_unmanaged_data, old_directories};
+pub(crate) use history::of_same_history;
 pub use route::{Instruction, recover_command};
 
 use crate::{
     etcd_cluster::state::{
         cluster::ClusterState,
+        hosts::unmanaged::is_unmanaged_data,
+        lineage::has_unfinished_recovery,
         status::{Unavailable, unavailable},
     },
     name::NodeKey,
@@ -85,7 +90,7 @@ pub(crate) enum Place {
         /// Whether the database is this cluster's, by the ledger or by its member list.
         is_own: bool,
     },
-    /// A directory in `deleted`.
+    /// A directory in `deleted` that later data may have superseded.
     SetAside {
         key: NodeKey,
         is_own: bool,
@@ -122,6 +127,11 @@ impl DataCopy {
         order.is_ge().then_some(order)
     }
 
+    /// Whether its database is not known to be damaged.
+    fn is_readable(&self) -> bool {
+        self.database.as_ref().is_none_or(|database| database.error.is_empty())
+    }
+
     pub(crate) fn node(&self) -> Option<&NodeKey> {
         match &self.place {
             Place::Member(key)
@@ -154,9 +164,14 @@ pub struct Copies {
     pub(crate) current: u32,
 }
 
+/// Whether a host lacks the cluster, or only has what an unfinished recovery has installed.
+fn is_vacant(state: &ClusterState<'_>, host: &HostFacts) -> bool {
+    host.owner.is_none() || has_unfinished_recovery(host, state.desired.identity())
+}
+
 /// Whether the cluster may need a recovery, so that its copies should be read.
 pub fn are_needed(state: &ClusterState<'_>) -> bool {
-    let has_existed = state.is_bootstrapped() || state.hosts().all(|host| host.owner.is_none());
+    let has_existed = state.is_bootstrapped() || state.hosts().all(|host| is_vacant(state, host));
     matches!(unavailable(state), Some(Unavailable::QuorumLost | Unavailable::HostsUnreachable(_)))
         && has_existed
         && !state.is_only_adopted()
@@ -166,13 +181,16 @@ pub fn are_needed(state: &ClusterState<'_>) -> bool {
 impl Copies {
     /// `buckets` lists backups in addition to those that the hosts have reported.
     pub(crate) fn of(state: &ClusterState<'_>, buckets: &[BucketCopy]) -> Self {
-        let mut all: Vec<DataCopy> = state.nodes().flat_map(|key| on_host(state, key)).collect();
         let reported = state.hosts().flat_map(|host| &host.copies).flat_map(|fact| &fact.buckets);
         let mut buckets: Vec<&BucketCopy> = buckets.iter().chain(reported).collect();
         // Of several reports on one bucket, the most informative comes first.
         buckets.sort_by_key(|bucket| (!bucket.is_complete(), bucket.point.is_err()));
         let mut seen = BTreeSet::new();
         buckets.retain(|BucketCopy { s3, .. }| seen.insert((&s3.endpoint, &s3.bucket, &s3.prefix)));
+        let points = buckets.iter().flat_map(|bucket| bucket.point.iter().flatten());
+        let backup_ms = points.map(|point| point.at_s.saturating_mul(1000)).max();
+        let mut all: Vec<DataCopy> =
+            state.nodes().flat_map(|key| on_host(state, key, backup_ms)).collect();
         all.extend(buckets.into_iter().filter_map(|bucket| in_bucket(state, bucket)));
         let current = match &state.desired.change.predecessor {
             Some(lost) => lost.lineage.incarnation,
@@ -205,7 +223,8 @@ fn printable(text: &str) -> String {
     text.replace(char::is_control, " ")
 }
 
-fn on_host(state: &ClusterState<'_>, key: &NodeKey) -> Vec<DataCopy> {
+/// `backup_ms` is the time of the latest backup.
+fn on_host(state: &ClusterState<'_>, key: &NodeKey, backup_ms: Option<i64>) -> Vec<DataCopy> {
     let label = state.desired.label(key);
     let Some(host) = state.host(key) else {
         return vec![DataCopy {
@@ -223,20 +242,28 @@ fn on_host(state: &ClusterState<'_>, key: &NodeKey) -> Vec<DataCopy> {
     if !current.is_empty() || host.files.get(&data_path).is_some_and(|data| data.populated) {
         found.push(in_data_directory(state, key, host, current.first().copied()));
     }
-    found.extend(set_aside.into_iter().map(|database| {
-        let is_own = has_own_members(state, database);
-        DataCopy {
-            place: Place::SetAside { key: key.clone(), is_own },
-            label: format!(
-                "{} on {label}, moved aside{}",
-                database.path,
-                members_suffix(database, is_own)
-            ),
+    for database in set_aside {
+        let is_own = has_own_members(state, key, database);
+        // A recovery, or the `leave` before it, has moved the host's last data aside. That is still
+        // current, unless the cluster has been backed up since it was written.
+        let is_recent = match backup_ms {
+            Some(backup_ms) => database.modified_ms >= Some(backup_ms),
+            None => has_unfinished_recovery(host, state.desired.identity()),
+        };
+        let place = if found.is_empty() && is_own && is_recent && is_vacant(state, host) {
+            Place::Directory { key: key.clone(), is_own }
+        } else {
+            Place::SetAside { key: key.clone(), is_own }
+        };
+        let members = members_suffix(database, is_own);
+        found.push(DataCopy {
+            place,
+            label: format!("{} on {label}, moved aside{members}", database.path),
             incarnation: None,
             revision: lower_bound(Some(database)),
             database: Some(database.clone()),
-        }
-    }));
+        });
+    }
     found
 }
 
@@ -257,9 +284,10 @@ fn in_data_directory(
         database: database.cloned(),
     };
     let manifest = state.manifest(key).filter(|manifest| manifest.id == desired.id);
-    let Some(manifest) = manifest else {
-        let is_own =
-            host.owner.is_none() && database.is_some_and(|fact| has_own_members(state, fact));
+    let is_unmanaged = host.files.get(&path).is_some_and(is_unmanaged_data);
+    let Some(manifest) = manifest.filter(|_| !is_unmanaged) else {
+        let is_own = is_vacant(state, host)
+            && database.is_some_and(|fact| has_own_members(state, key, fact));
         let members = database.map(|fact| members_suffix(fact, is_own)).unwrap_or_default();
         copy.place = Place::Directory { key: key.clone(), is_own };
         copy.label = format!("{path} on {node}, unverified{members}");
@@ -273,7 +301,10 @@ fn in_data_directory(
     if let Some(revision) = reported.filter(|revision| *revision > 0) {
         copy.revision = Revision::Exact(revision);
     }
-    if state.has_data(key) && status.is_none_or(|status| !status.is_learner) {
+    if let Some(database) = database.filter(|database| !database.log_error.is_empty()) {
+        copy.label = format!("{path} on {node}, without its log ({})", database.log_error);
+        copy.revision = lower_bound(Some(database));
+    } else if state.has_data(key) && status.is_none_or(|status| !status.is_learner) {
         let condition = match status {
             Some(_) => "running",
             None if state.is_up(key) => "not responding",
@@ -295,22 +326,24 @@ fn lower_bound(database: Option<&DatabaseFact>) -> Revision {
     }
 }
 
-/// Whether the voters in `database` are the nodes of the state, or without a state the configured
-/// ones.
-fn has_own_members(state: &ClusterState<'_>, database: &DatabaseFact) -> bool {
+/// Whether `database` lists the node as a member, at its address in the state or else the
+/// configured one. Its other members prove nothing: the disk may predate a change of them, and etcd
+/// before 3.5.20 did not store every change.
+fn has_own_members(state: &ClusterState<'_>, key: &NodeKey, database: &DatabaseFact) -> bool {
     let desired = state.desired;
-    let expected: BTreeSet<String> = match &desired.change.predecessor {
-        Some(lost) if !lost.peer_urls.is_empty() => lost.peer_urls.iter().cloned().collect(),
-        _ => desired.nodes.values().map(|node| desired.peer_url(node)).collect(),
-    };
-    database.voters.iter().cloned().collect::<BTreeSet<_>>() == expected
+    match &desired.change.predecessor {
+        Some(lost) if !lost.peer_urls.is_empty() => {
+            lost.peer_urls.iter().any(|url| database.peer_urls.contains(url))
+        }
+        _ => database.peer_urls.contains(&desired.peer_url(&desired.nodes[key])),
+    }
 }
 
 fn members_suffix(database: &DatabaseFact, is_own: bool) -> String {
-    match &database.voters[..] {
+    match &database.peer_urls[..] {
         [] => String::new(),
         _ if is_own => ", with this cluster's members".to_owned(),
-        voters => format!(", with other members ({})", voters.join(", ")),
+        urls => format!(", with other members ({})", urls.join(", ")),
     }
 }
 

@@ -22,7 +22,8 @@ pub enum Instruction {
     /// A paragraph. The steps after it are numbered from 1.
     Note(String),
     Step(String),
-    /// A command for the controller, unless its step names a host.
+    /// A line that is not wrapped, such as a command. That runs on the controller, unless its step
+    /// names a host.
     Run(String),
     /// A command that runs as it is after `ssh HOST`.
     OnHost {
@@ -120,16 +121,8 @@ pub(super) fn from(state: &ClusterState<'_>, copies: &Copies, copy: &DataCopy) -
         }
         Place::Unreachable(_) | Place::Selected => return Vec::new(),
     };
-    if !matches!(copy.place, Place::Member(_)) {
-        all.push(Step("Stop the clients that elect a leader in etcd, such as Patroni.".to_owned()));
-    }
     all.push(Apply);
-    all.push(Step("Restart API servers and other clients that watch keys.".to_owned()));
     all.push(Step("Remove the block, and apply again.".to_owned()));
-    if copies.all.iter().any(|copy| matches!(copy.place, Place::Bucket(_))) {
-        all.push(Step("Back up the recovered cluster:".to_owned()));
-        all.push(Run(format!("terraform-provider-etcd backup {}", state.desired.name)));
-    }
     all
 }
 
@@ -144,7 +137,10 @@ fn force_new_cluster(
         Place::Member(_) => {
             other.revision.known().is_none() || other.incarnation < copy.incarnation
         }
-        Place::Directory { key, .. } => nodes_with_orphaned_data(state).contains(&key),
+        Place::Directory { key, .. } => {
+            let lacks_log = other.database.as_ref().is_some_and(|own| !own.log_error.is_empty());
+            lacks_log || nodes_with_orphaned_data(state).contains(&key)
+        }
         _ => false,
     };
     let others = copies.all.iter().filter(must_move_aside).filter_map(DataCopy::node);

@@ -25,7 +25,7 @@ fn database(node: &str, revision: i64) -> DatabaseFact {
     DatabaseFact {
         path: cluster.paths(&key(node)).data,
         revision,
-        voters: cluster.nodes.values().map(|node| cluster.peer_url(node)).collect(),
+        peer_urls: cluster.nodes.values().map(|node| cluster.peer_url(node)).collect(),
         ..DatabaseFact::default()
     }
 }
@@ -55,6 +55,7 @@ fn survivor(is_running: bool, backup: BucketCopy) -> Observed {
         databases: vec![database("1", 50)],
         buckets: vec![backup],
         member_revision: Some(50),
+        ..CopiesFact::default()
     });
     facts
 }
@@ -192,8 +193,8 @@ fn the_printed_trigger_has_not_been_used() {
         manifest.restored = Some(Restored {
             trigger: Some(format!("{used} again")),
             backup: "a.db".to_owned(),
-            revision_bump: 0,
             is_done: true,
+            ..Restored::default()
         });
         host_mut(&mut facts, node).owner.as_mut().expect("an owner").manifest = manifest.to_json();
     }
@@ -232,8 +233,8 @@ fn the_incarnation_decides_before_the_revision() {
 #[test]
 fn a_directory_is_offered_only_with_the_states_members_and_never_from_deleted() {
     let mut facts = rebuilt([50, 50, 50]);
-    let voters = vec!["https://10.9.9.9:2380".to_owned()];
-    reinstall(&mut facts, "1", DatabaseFact { voters, ..database("1", 900) });
+    let peer_urls = vec!["https://10.9.9.9:2380".to_owned()];
+    reinstall(&mut facts, "1", DatabaseFact { peer_urls, ..database("1", 900) });
     let deleted = DatabaseFact { path: "/var/lib/etcd/deleted/x".to_owned(), ..database("3", 800) };
     host_mut(&mut facts, "3").copies.as_mut().expect("copies").databases.push(deleted);
     let advice = advice_for(&desired(3), &facts, &[]);
@@ -341,11 +342,11 @@ fn a_recovery_moves_old_directories_aside_but_a_new_cluster_does_not() {
     for from in ["latest", "disk:1"] {
         let recovery =
             recovering(&with_restore(from, &[], None), &desired(3), &Observed::default());
-        assert_eq!(old_directories(&recovery, &facts).len(), 3);
+        assert_eq!(old_directories(&ClusterState::new(&recovery, &facts)).len(), 3);
         assert!(!is_refused(recovery), "{from}");
     }
     assert!(is_refused(with_restore("latest", &[], None)) && is_refused(desired(3)));
-    assert_eq!(old_directories(&with_restore("latest", &[], None), &facts), []);
+    assert_eq!(old_directories(&ClusterState::new(&with_restore("latest", &[], None), &facts)), []);
 }
 
 #[test]
@@ -396,7 +397,7 @@ fn a_higher_directory_in_deleted_is_named_beside_the_advised_copy() {
 fn a_block_that_has_stayed_moves_nothing_aside_on_a_later_host() {
     let later =
         with_restore("disk:1", &[], None).with(|next| next.change.new_nodes = vec![key("3")]);
-    assert_eq!(old_directories(&later, &rebuilt([50, 52, 51])), []);
+    assert_eq!(old_directories(&ClusterState::new(&later, &rebuilt([50, 52, 51]))), []);
 }
 
 #[test]

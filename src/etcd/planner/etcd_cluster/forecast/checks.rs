@@ -10,7 +10,6 @@ use crate::{
         findings::space::space_remedy,
         forecast::stages::{StageWalks, Walk},
         plan::Plan,
-        spec::config::Config,
         state::{
             cluster::ClusterState,
             inputs::{
@@ -25,13 +24,11 @@ use crate::{
     },
     lifecycle::on_hosts::View,
     observation::facts::{CheckResult, EtcdFact},
-    release::version,
 };
 
 /// Warns about the steps that the plan announces.
 pub(crate) fn warn(view: &View<Desired>, steps: &[Step], diagnostics: &mut Diagnostics) {
     warn_no_tolerance(view, steps, diagnostics);
-    warn_force_new_cluster(&view.desired, steps, diagnostics);
 }
 
 /// Refuses an update whose forecast has a step that would fail.
@@ -65,28 +62,6 @@ pub(crate) fn refuse(view: &View<Desired>, forecast: &StageWalks, diagnostics: &
             );
         }
         diagnostics.0.push(refusal);
-    }
-}
-
-/// Warns about releases whose `force-new-cluster` can leave members (fixed in 3.5.22 and 3.6.1) or
-/// learners (3.5.25 and 3.6.6) in the member list. It is not an error, because a newer release may
-/// be unavailable during an outage.
-fn warn_force_new_cluster(desired: &Desired, steps: &[Step], diagnostics: &mut Diagnostics) {
-    let runs = &desired.version;
-    let is_affected = matches!((runs.minor, runs.patch), (5, ..25) | (6, ..6));
-    let forces = |step: &Step| matches!(step, Step::ForceNewCluster { .. });
-    if let Some(line) = version::line(runs)
-        && is_affected
-        && steps.iter().any(forces)
-    {
-        diagnostics
-            .warning(
-                Config::VERSION,
-                format!("Recovery from quorum loss can fail with etcd {runs}"),
-                "In this release, force-new-cluster can leave old members or learners in the \
-                 member list, which prevents quorum or keeps the other nodes from joining.",
-            )
-            .hint(format!("Set version = \"{}\" in the same apply.", line.newest_version()));
     }
 }
 
@@ -149,6 +124,7 @@ fn needs_root_role(view: &View<Desired>, state: &ClusterState<'_>, plan: &Plan) 
         | Step::EnableUnits { .. }
         | Step::RestoreMembers { .. }
         | Step::ForceNewCluster { .. }
+        | Step::SetOldDataAside { .. }
         | Step::KeepCertificates { .. }
         | Step::Adopt { .. }
         | Step::RetireJob { .. }

@@ -61,7 +61,7 @@ pub(super) fn restore_in_place(
     }
 }
 
-/// The rule that starting the member of `node` with `force-new-cluster` would break.
+/// The rule that forming a new cluster from the data of `node` would break.
 pub(super) fn force_new_cluster(
     desired: &Desired,
     observed: &Observed,
@@ -84,7 +84,9 @@ pub(super) fn force_new_cluster(
     let largest = desired.nodes.len() + desired.change.former.len();
     // After an interrupted attempt the member may be a quorum by itself.
     let has_quorum = observed.members().is_some_and(|members| members.len() > 1 || !is_resumed);
-    if !observed.has_data(desired, node) {
+    // An interrupted attempt may have moved the data aside, after it had built the replacement.
+    let may_have_built_data = is_resumed && observed.host(node).is_some();
+    if !observed.has_data(desired, node) && !may_have_built_data {
         Some("it is not known to have data")
     } else if marks.iter().any(|mark| mark.is_done) {
         Some("this trigger was applied already")

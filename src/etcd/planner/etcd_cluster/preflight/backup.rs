@@ -14,30 +14,6 @@ use crate::{
     release::version,
 };
 
-/// The first version whose `etcdutl` has [`backup::revision_flags`].
-const FIRST_WITH_BUMP: Version = Version::new(3, 5, 10);
-
-/// The warning about what every restore does to locks.
-pub const LOCKS: &str = "Locks and leader keys return to their former holders. Before the apply, \
-                         stop the clients that elect a leader in etcd. For Patroni, follow \
-                         \"Restore the cluster\" in the guide \"Connect clients\", or it may \
-                         promote a lagging replica.";
-
-/// Refuses a pending in-place restore if the cluster's etcd version cannot perform it with any
-/// backup.
-pub(crate) fn check_version_can_restore(desired: &Desired) -> Option<Diagnostic> {
-    (desired.restores_backup() && desired.version < FIRST_WITH_BUMP).then(|| {
-        Diagnostic::refusal(
-            format!(
-                "etcdutl {} does not have --bump-revision, which a restore needs (added in \
-                 {FIRST_WITH_BUMP})",
-                desired.version
-            ),
-            format!("Set version = \"{}\".", version::default_version()),
-        )
-    })
-}
-
 /// Refuses a backup that the configured version cannot restore, or the first version on the way to
 /// it.
 pub(crate) fn check_on_version_path(

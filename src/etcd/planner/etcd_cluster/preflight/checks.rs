@@ -12,7 +12,7 @@ use crate::{
         preflight::{
             View,
             access::{admin_user, former_members},
-            backup::{check_on_version_path, check_version_can_restore},
+            backup::check_on_version_path,
             certificate_names,
             changes::{
                 ca_rotation::{has_unfinished_rotation, warn},
@@ -134,9 +134,7 @@ pub(super) fn backup_to_restore(
             )
             .hint(format!("Set quota_backend_bytes = {previous} to keep the previous one."));
     }
-    let refusal =
-        check_version_can_restore(&view.desired).or_else(|| check_on_version_path(state, backup?));
-    if let Some(refusal) = refusal {
+    if let Some(refusal) = backup.and_then(|backup| check_on_version_path(state, backup)) {
         let Diagnostic { cause: why, hint, .. } = refusal;
         diagnostics
             .error(

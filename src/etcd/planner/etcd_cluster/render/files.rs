@@ -207,7 +207,9 @@ fn top_level_options(desired: &Desired, key: &NodeKey, node: &Node) -> Vec<(Stri
     let options: Vec<(&'static str, String)> =
         options.into_iter().map(|(name, text)| (name, quote(&text))).collect();
     let gateway = desired.access().serves_http.then(|| (GATEWAY, "true".to_owned()));
-    let options = options.into_iter().chain(gateway);
+    let unchecked =
+        desired.change.skips_initial_check.then(|| ("InitialCorruptCheck", "false".to_owned()));
+    let options = options.into_iter().chain(gateway).chain(unchecked);
     let options: Vec<_> = options.chain(auth_token(desired, key)).collect();
     desired.options.configuration_entries(&desired.version, &options)
 }

@@ -1,8 +1,13 @@
 //! The parameters with which each member is restored from a backup.
 
 use crate::{
-    backup::{self, REVISION_BUMP as BUMP},
-    etcd_cluster::{change::Desired, names, spec::restore::Restored},
+    backup::REVISION_BUMP as BUMP,
+    etcd_cluster::{
+        change::Desired,
+        names,
+        render::files::{InitialState, files},
+        spec::restore::Restored,
+    },
     host::{
         item::Item,
         rendered_file::{RenderedFile, sha256},
@@ -15,12 +20,13 @@ use crate::{
 /// revision.
 const MAX_REVISION_GAP: i64 = 1 << 48;
 
+/// Covers the duration of a restore, and differences between clocks.
+const LEASE_MARGIN_S: i64 = 600;
+
 /// The restore parameters of one member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Restoration {
-    /// The temporary path of the snapshot.
-    pub snapshot: String,
-    /// The binary that creates a data directory from the snapshot.
+    /// The etcdutl that writes the new membership.
     pub binary: String,
     /// Name of the member.
     pub member: String,
@@ -33,20 +39,42 @@ pub struct Restoration {
 }
 
 impl Restoration {
-    /// The parameters for restoring `backup` on a node.
-    pub fn new(desired: &Desired, key: &NodeKey, backup: &str) -> Self {
+    /// The parameters of a node in the restore with this mark.
+    pub fn new(desired: &Desired, key: &NodeKey, mark: &Restored) -> Self {
         let name = &desired.name;
+        let backup = &mark.backup;
+        // The other nodes may be lost, so they join later.
+        let founders = desired
+            .with(|next| next.nodes.retain(|own, _| own == key || !mark.is_forced_cluster()));
         let trigger = desired.restore.as_ref().and_then(|restore| restore.trigger.as_deref());
         let generation = sha256(format!("{} {backup}", trigger.unwrap_or_default()).as_bytes());
         Self {
-            snapshot: names::restored(name, key),
             binary: names::etcdutl(&desired.version),
             member: names::member(name, key),
-            initial_cluster: desired.initial_cluster(),
+            initial_cluster: founders.initial_cluster(),
             token: format!("{}-{}", desired.token(), &generation[..8]),
             peer_url: desired.peer_url(&desired.nodes[key]),
         }
     }
+}
+
+/// Deletes the snapshot of an unfinished restore that used no staging directory.
+pub fn unstaged_snapshot(desired: &Desired, key: &NodeKey) -> Vec<Item> {
+    let path = names::restored(&desired.name, key);
+    vec![Item::Absent(format!("{path}.part")), Item::Absent(path)]
+}
+
+/// The configuration with which restored members start together. Each would otherwise wait for the
+/// hashes of the others, which the apply compares instead.
+pub fn first_start_configuration(
+    desired: &Desired,
+    key: &NodeKey,
+    phase: InitialState,
+    skips_check: bool,
+) -> Vec<Item> {
+    let desired = &desired.with(|next| next.change.skips_initial_check = skips_check);
+    let files = files(desired, key, &desired.nodes[key], phase).into_iter();
+    files.filter(|file| file.path == desired.configuration_path(key)).map(Item::File).collect()
 }
 
 /// The file with the users and roles that a restore keeps, or its removal.
@@ -95,27 +123,59 @@ pub fn shutdown<'a>(
     [(Shutdown::Disable, all), (Shutdown::Stop, followers), (Shutdown::Stop, leaders)]
 }
 
-/// The amount that all members add to the backup's revision. Clients must get a higher revision
-/// than any they have seen, even if an earlier restore already raised it.
-pub fn revision_bump(
-    desired: &Desired,
-    observed: &Observed,
-    backup: Option<&backup::Manifest>,
-) -> i64 {
+/// The amount that all members add to the revision of the `staged` data. Clients must get a higher
+/// revision than any they have seen, also if an earlier restore has `reached` a higher one.
+pub fn revision_bump(desired: &Desired, observed: &Observed, reached: i64, staged: i64) -> i64 {
     if let Some(unfinished) = restore_in_progress(desired, observed) {
         return unfinished.revision_bump.max(BUMP);
     }
-    let reached = desired.nodes.keys().flat_map(|key| {
-        // A member that is down has at least what its last restore added.
-        let restored = observed.manifest(key).and_then(|manifest| manifest.restored);
-        [
-            observed.member(key).map(|etcd| etcd.revision),
-            restored.map(|restored| restored.revision_bump),
-        ]
-    });
-    let reached = reached.flatten().max().unwrap_or_default();
-    let behind = reached.saturating_sub(backup.map_or(0, |backup| backup.revision_at_least));
+    let behind = reached.max(observed.highest_revision()).saturating_sub(staged);
     BUMP + behind.clamp(0, MAX_REVISION_GAP)
+}
+
+/// The highest TTL of the leases that a restore drops: those that could have expired since the
+/// recovery point, which is in Unix milliseconds. `None` if all leases stay.
+pub fn max_lease_ttl_s(
+    desired: &Desired,
+    observed: &Observed,
+    point_ms: Option<i64>,
+) -> Option<i64> {
+    if let Some(unfinished) = restore_in_progress(desired, observed) {
+        let has_restored_data = |key: &NodeKey| {
+            let mark = observed.manifest(key).and_then(|manifest| manifest.restored);
+            mark.is_some_and(|mark| mark.has_completed(unfinished.trigger.as_deref()))
+                && observed.has_data(desired, key)
+        };
+        // The remaining members must get the same keys as those that are done.
+        if unfinished.max_lease_ttl_s.is_some() || desired.nodes.keys().any(has_restored_data) {
+            return unfinished.max_lease_ttl_s;
+        }
+    }
+    let now_ms = desired.nodes.keys().filter_map(|key| Some(observed.host(key)?.now_ms)).max();
+    let age_ms = now_ms.zip(point_ms).map_or(0, |(now, point)| now.saturating_sub(point).max(0));
+    Some(age_ms / 1000 + LEASE_MARGIN_S)
+}
+
+/// What a restore does to clients, for the plan. `has_age` is whether the time of its data is
+/// known.
+pub fn describe_effects(desired: &Desired, observed: &Observed, has_age: bool) -> String {
+    let minutes = LEASE_MARGIN_S / 60;
+    let leases = if max_lease_ttl_s(desired, observed, None).is_none() {
+        "An earlier provider version has restored some members with all leases, so locks and \
+         leader keys return to their former holders. Before the apply, stop the clients that elect \
+         a leader in etcd, such as Patroni, and delete those keys afterwards."
+            .to_owned()
+    } else {
+        let limit = if has_age { "the age of this data plus " } else { "" };
+        format!(
+            "Leases with a TTL of at most {limit}{minutes} minutes could have expired, and are \
+             dropped with their keys, such as locks and leader keys."
+        )
+    };
+    format!(
+        "{leases} The revision is raised, so watches are told that theirs is compacted. Each \
+         backup schedule then takes a backup."
+    )
 }
 
 fn restore_in_progress(desired: &Desired, observed: &Observed) -> Option<Restored> {

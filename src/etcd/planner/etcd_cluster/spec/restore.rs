@@ -114,7 +114,7 @@ impl Restore {
 }
 
 /// A host's record of a restore.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restored {
     /// The trigger of the restore. `None` for a restore at creation.
     pub trigger: Option<String>,
@@ -123,6 +123,12 @@ pub struct Restored {
     /// The amount that all members add to the backup's revision.
     #[serde(default)]
     pub revision_bump: i64,
+    /// The sum of both. Without it, only the bump is known as a lower bound.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub revision: Option<i64>,
+    /// All members drop the leases with at most this TTL. Without it, they keep all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_lease_ttl_s: Option<i64>,
     /// The member on this host has the restored data.
     pub is_done: bool,
 }
@@ -134,6 +140,8 @@ impl Restored {
             trigger: restore.and_then(|restore| restore.trigger.clone()),
             backup,
             revision_bump,
+            revision: None,
+            max_lease_ttl_s: None,
             is_done: false,
         }
     }
@@ -143,7 +151,7 @@ impl Restored {
         self.is_done && self.trigger.as_deref() == trigger
     }
 
-    /// Whether the data comes from a member that forced a new cluster.
+    /// Whether the data comes from a member, which then forms a new cluster on its own.
     pub(crate) fn is_forced_cluster(&self) -> bool {
         self.backup.starts_with(MEMBER)
     }

@@ -15,3 +15,4 @@ pub(crate) mod quota;
 pub(crate) mod safety;
 pub(crate) mod split_brain;
 pub(crate) mod status;
+mod unfinished_restore;

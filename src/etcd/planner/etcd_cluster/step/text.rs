@@ -75,6 +75,9 @@ fn sentence(step: &Step) -> String {
         }
         Step::RestoreMembers { nodes, from, stops } => restore(nodes, from, *stops),
         Step::ForceNewCluster { node } => forced_cluster(node),
+        Step::SetOldDataAside { .. } => {
+            "verify the data, and move the old data directories aside".to_owned()
+        }
         Step::KeepCertificates { node, unit } => {
             format!("copy the certificates of {unit} on node {node}")
         }
@@ -127,7 +130,7 @@ fn reconnection(nodes: &[NodeKey]) -> String {
 fn forced_cluster(node: &NodeKey) -> String {
     format!(
         "force a new cluster from the data of node {node}: writes that only other members have \
-         are lost, and its own last ones may be if it has crashed"
+         are lost"
     )
 }
 

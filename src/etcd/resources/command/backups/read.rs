@@ -110,13 +110,10 @@ pub(in crate::command) async fn with_deltas<T: Send + 'static>(
     let (sender, pieces) = mpsc::channel(4);
     let reading =
         tokio::task::spawn_blocking(move || read(BufReader::new(ChunkReader::new(pieces))));
-    for delta in deltas {
-        if sender.is_closed() {
-            break;
-        }
-        // `read` reports why it has stopped reading.
-        each_piece(delta, async |piece| sender.send(Ok(piece)).await.or(Ok(()))).await?;
-    }
+    // `read` reports why it has stopped reading.
+    let forward = |piece| async { sender.send(Ok(piece)).await.is_ok() };
+    let sent = point_in_time::read_in_order(deltas, forward).await;
+    sent.map_err(|(delta, why)| format!("{} cannot be read: {why}", delta.name))?;
     drop(sender);
     Ok(reading.await??)
 }

@@ -50,7 +50,7 @@ pub(in crate::command) fn run(arguments: &RecoverArguments) -> CommandResult {
         let folder = folder(&settings.prefix, &name);
         let listed = catalogue.backups().iter().take(arguments.limit);
         let reads = stream::iter(listed).map(|(name, _)| bucket.revision_at_least(&folder, name));
-        let revisions = reads.buffered(point_in_time::CONCURRENT_CHECKS).collect().await;
+        let revisions = reads.buffered(point_in_time::READ_AHEAD).collect().await;
         let listings = [BackupListing {
             cluster: name.to_string(),
             location: Some(format!("s3://{}/{folder}", settings.bucket)),

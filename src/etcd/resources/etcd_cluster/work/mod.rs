@@ -1,17 +1,13 @@
 //! Performs the steps of a cluster through the helpers on its hosts.
 
-mod download;
-mod force_new_cluster;
 mod install;
 mod maintenance;
 mod members;
 mod reconnect;
 mod removal;
-mod replay;
 mod restore;
 mod rollout;
 mod roots;
-mod rules;
 mod signing;
 mod start_order;
 mod step_log;
@@ -24,7 +20,7 @@ use std::{
     sync::Mutex,
 };
 
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, OptionFuture, join};
 use host::proto::{EnsureRequest, maintain_request::Work as Maintenance};
 use planner::{
     etcd_cluster::{
@@ -82,6 +78,7 @@ struct ClusterWork<'a> {
     last_change_at: Mutex<Option<Instant>>,
     /// The members that the current full restart has stopped, and may have started again.
     stopped_together: Mutex<BTreeSet<NodeKey>>,
+    restore: Mutex<restore::Progress>,
     /// The version that all members must reach before any step runs.
     awaited_version: Option<Version>,
     is_version_reached: OnceCell<()>,
@@ -117,6 +114,7 @@ impl<'a> ClusterWork<'a> {
             waiting: Mutex::default(),
             last_change_at: Mutex::default(),
             stopped_together: Mutex::default(),
+            restore: Mutex::default(),
             root: OnceCell::new(),
             token_key_source: OnceCell::new(),
         };
@@ -309,15 +307,24 @@ impl ClusterWork<'_> {
             }
             Step::RestoreMembers { nodes, stops, .. } => self.restore(nodes, *stops).await,
             Step::ForceNewCluster { node } => self.force_new_cluster(node).await,
+            Step::SetOldDataAside { nodes } => self.set_old_data_aside(nodes).await,
             Step::KeepCertificates { node, .. } => self.keep_certificates(node).await,
             Step::Adopt { node } => self.adopt(node).await,
             Step::RetireJob { node, job } => self.retire_job(node, job).await,
             Step::TakeOver { node, .. } => self.take_over(node).await,
             Step::StartMembers { nodes } => {
-                self.start_all(nodes).await?;
-                if defers_step_cli {
-                    self.send_step_cli(nodes).await;
+                let are_restored = self.are_just_restored(nodes);
+                if are_restored {
+                    self.start_restored(nodes).await?;
+                } else {
+                    self.start_all(nodes).await?;
                 }
+                let sending =
+                    OptionFuture::from(defers_step_cli.then(|| self.send_step_cli(nodes)));
+                let comparing =
+                    OptionFuture::from(are_restored.then(|| self.compare_hashes(nodes)));
+                let (_, compared) = Box::pin(join(sending, comparing)).await;
+                compared.transpose()?;
                 Ok(Ensure::Updated)
             }
             Step::AwaitHealthy { nodes } => self.check_healthy(nodes).await,

@@ -16,7 +16,7 @@ use semver::Version;
 use tf_plugin::provider::Progress;
 use tokio::time::Instant;
 
-use super::{ClusterWork, OBSERVE_TIMEOUT, roots, signing};
+use super::{ClusterWork, OBSERVE_TIMEOUT, restore, roots, signing};
 use crate::{
     etcd_cluster::{EtcdCluster, observe},
     on_hosts::{self, Job, RunResult},
@@ -58,6 +58,9 @@ pub(crate) async fn run(
     }
     if result.is_ok() && !job.is_partial {
         Box::pin(update_records(&job, &apply.observed)).await;
+    }
+    if !matches!(result, Err(Error::Cancelled(_))) {
+        Box::pin(restore::back_up(&job, &apply.observed)).await;
     }
     apply.finish(result)
 }

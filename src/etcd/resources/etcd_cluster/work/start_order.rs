@@ -21,7 +21,7 @@ use crate::etcd_cluster::observe;
 
 /// etcd's timeout of that request, with the default election timeout. A longer wait would cost more
 /// than it saves.
-const HASH_TIMEOUT: Duration = Duration::from_secs(15);
+pub(super) const HASH_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The head start of a member whose progress cannot be observed. It is enough for a small database.
 const HEAD_START: Duration = Duration::from_secs(1);
@@ -75,7 +75,7 @@ impl ClusterWork<'_> {
     }
 
     /// Waits while a member loads its database. Failures are left to the wait for its health.
-    async fn await_peer_port(&self, key: &NodeKey) -> PeerPortState {
+    pub(super) async fn await_peer_port(&self, key: &NodeKey) -> PeerPortState {
         let since = Instant::now();
         loop {
             sleep(PAUSE).await;

@@ -2,9 +2,7 @@
 
 use futures::future::try_join_all;
 use host::{
-    proto::{
-        FindV2ContentRequest, KeepSnapshotRequest, ObserveRequest, ReadSnapshotRequest, StageHeader,
-    },
+    proto::{FindV2ContentRequest, KeepSnapshotRequest, ObserveRequest, ReadSnapshotRequest},
     rpc,
 };
 use planner::{
@@ -101,17 +99,9 @@ impl ClusterWork<'_> {
                 configuration_file: desired.configuration_path(key),
                 data_path: String::new(),
             }),
-            header: Some(StageHeader {
-                owner: self.owner(),
-                id: desired.id.clone(),
-                path: names::kept(&desired.name, &desired.version),
-                sha256: String::new(),
-                user: "root".to_owned(),
-                group: "root".to_owned(),
-                data_path: names::HOME.to_owned(),
-                binary: String::new(),
-                rules: String::new(),
-            }),
+            owner: self.owner(),
+            id: desired.id.clone(),
+            path: names::kept(&desired.name, &desired.version),
             former: names::upgrade_snapshot_prefix(&desired.name, &desired.version),
         };
         let response = self.hosts.call(key, "KeepSnapshot", rpc!(keep_snapshot, request)).await?;

@@ -250,7 +250,7 @@ fn a_restart_fails_at_plan_where_health_is_reported_only_to_root() {
 }
 
 #[test]
-fn force_new_cluster_on_a_faulty_release_is_a_warning_that_an_upgrade_resolves() {
+fn a_recovery_from_quorum_loss_can_upgrade_in_the_same_apply() {
     let recover = |version: &str| {
         let restore = Restore {
             from: "member:1".to_owned(),
@@ -266,10 +266,7 @@ fn force_new_cluster_on_a_faulty_release_is_a_warning_that_an_upgrade_resolves()
         })
     };
     let without_bucket = "warning: Cluster k8s: a backup may be newer";
-    assert_eq!(
-        reported(&recover("3.5.21")),
-        [without_bucket, "warning: Recovery from quorum loss can fail with etcd 3.5.21"]
-    );
+    assert_eq!(reported(&recover("3.5.21")), [without_bucket]);
     let upgraded = recover("3.5.35");
     assert_eq!(reported(&upgraded), [without_bucket]);
     let refreshed = View { reported_unreachable: [key("2"), key("3")].into(), ..upgraded.clone() };

@@ -77,7 +77,7 @@ pub(crate) fn announce_creation(desired: &Desired) -> Vec<String> {
     }
     if let Some(restore) = &desired.restore {
         if restore.source_disk().is_some() {
-            steps.insert(0, "move the old data directories aside".to_owned());
+            steps.insert(0, Step::SetOldDataAside { nodes: Vec::new() }.to_string());
             steps.push(format!("restore the data of {} on all members", restore.from));
         } else {
             steps.push(format!("restore backup {} on all members", restore.from));

@@ -6,33 +6,13 @@ use formats::etcd::quorum::Quorum;
 use crate::{
     etcd_cluster::{
         blocker::{Blocker, Location},
-        change::Desired,
         phases::{draft::Draft, members::join_members::add, prepare_hosts::for_restore},
-        render::{files::InitialState, install::written},
         spec::restore::Restore,
         state::cluster::ClusterState,
         step::Step,
     },
-    host::item::Item,
     name::NodeKey,
 };
-
-/// With this option, etcd removes all other members at startup. It discards the entries above its
-/// stored commit index, which can include acknowledged writes.
-const FORCE_NEW_CLUSTER_OPTION: &str = "force-new-cluster: true\n";
-
-/// The files with which a member is started once, to form a new cluster.
-pub fn force_new_cluster_files(desired: &Desired, key: &NodeKey) -> Vec<Item> {
-    let mut items = written(desired, key, InitialState::Existing);
-    for item in &mut items {
-        if let Item::File(file) = item
-            && file.path == desired.configuration_path(key)
-        {
-            file.content.push_str(FORCE_NEW_CLUSTER_OPTION);
-        }
-    }
-    items
-}
 
 /// Plans the recovery. An interrupted one (`is_resumed`) continues regardless of what the members
 /// report.
@@ -46,7 +26,9 @@ pub(crate) fn force_new_cluster(
     let has_data = |key: &NodeKey| state.has_data(key);
 
     let node = state.nodes().find(|key| key.as_str() == source_member);
-    let Some(node) = node.filter(|key| has_data(key)) else {
+    // An interrupted recovery may have moved the data aside, after it had built the replacement.
+    let is_source = |key: &&NodeKey| has_data(key) || (is_resumed && state.host(key).is_some());
+    let Some(node) = node.filter(is_source) else {
         plan.block(Blocker::SourceWithoutData { member: source_member.to_owned() });
         return;
     };
@@ -70,8 +52,7 @@ pub(crate) fn force_new_cluster(
         is_quorum(returning.len() - new, voters) || is_quorum(returning.len(), voters + new);
     if !is_resumed && state.members().is_some() {
         plan.block(Blocker::ForceNewClusterWithQuorum);
-        // A killed apply can leave the option behind, and the member's next start would then split
-        // the cluster.
+        // If the option is set in the file, the member's next start would split the cluster.
         if state.configuration(node).is_some_and(|file| file.forces_new_cluster()) {
             let node = node.clone();
             let requires_restart = false;
@@ -135,7 +116,7 @@ mod tests {
     #[test]
     fn forces_a_new_cluster_when_the_other_members_cannot_return() {
         let alone = "force a new cluster from the data of node 1: writes that only other members \
-                     have are lost, and its own last ones may be if it has crashed";
+                     have are lost";
         let mut facts = observed(&desired(3));
         without_quorum(&mut facts);
         for node in ["2", "3"] {
@@ -193,12 +174,7 @@ mod tests {
         let configured = requested("member:1", &[]);
         let mut facts = observed(&desired(3));
         let manifest = Manifest {
-            restored: Some(Restored {
-                trigger: Some("fire".to_owned()),
-                backup: "member:1".to_owned(),
-                revision_bump: 0,
-                is_done: false,
-            }),
+            restored: Some(Restored::begin(configured.restore.as_ref(), "member:1".to_owned(), 0)),
             ..facts.manifest(&key("1")).expect("a manifest")
         };
         let owner = host_mut(&mut facts, "1").owner.as_mut().expect("an owner");
@@ -209,7 +185,7 @@ mod tests {
         // The leftover option is removed, with or without the block.
         let files = &mut host_mut(&mut facts, "1").files;
         let file = files.get_mut("/etc/etcd/etcd-k8s-1-conf.yaml").expect("a configuration");
-        file.content.as_mut().expect("its text").push_str(FORCE_NEW_CLUSTER_OPTION);
+        file.content.as_mut().expect("its text").push_str("force-new-cluster: true\n");
         (file.sha256, file.recorded_sha256) = (String::new(), String::new());
         for configured in [configured, desired(3)] {
             assert_eq!(

@@ -5,6 +5,7 @@ use formats::etcd::quorum::Quorum;
 use crate::{
     etcd_cluster::{
         blocker::{Blocker, Location},
+        copies::old_directories,
         phases::{
             draft::{Draft, Flow},
             members::remove_members::due_removals,
@@ -17,6 +18,20 @@ use crate::{
     },
     name::NodeKey,
 };
+
+/// Moves data directories that have survived their hosts out of the way of a new cluster. The step
+/// verifies the new data first.
+pub(crate) fn replace_old_directories(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
+    let old = old_directories(state);
+    if old.is_empty() {
+        return Flow::Continue;
+    }
+    let needs_data = |key: &&NodeKey| {
+        !state.is_bootstrapped() && (!state.has_data(key) || old.iter().any(|(own, _)| own == *key))
+    };
+    plan.push(Step::SetOldDataAside { nodes: state.nodes().filter(needs_data).cloned().collect() });
+    Flow::Stop
+}
 
 /// Restores the backup on the nodes of a new cluster that have no data yet.
 pub(crate) fn at_creation(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
@@ -69,11 +84,11 @@ pub(crate) fn replaces_all_data(state: &ClusterState<'_>) -> bool {
 fn pending<'a>(state: &ClusterState<'a>) -> Option<Recovery<'a>> {
     let desired = state.desired;
     let marks = state.restore_marks();
-    let unfinished = marks.iter().find(|mark| is_unfinished(state, &marks, mark));
+    let unfinished = state.unfinished_restore();
     let restore = desired.restore.as_ref().filter(|restore| restore.trigger.is_some());
     // An unusable backup must not keep the cluster down, so a new restore supersedes the unfinished
     // one.
-    if let Some(mark) = unfinished
+    if let Some(mark) = &unfinished
         && mark.trigger.as_deref() != desired.restore_trigger()
         && !desired.restores_backup()
     {
@@ -93,7 +108,7 @@ fn pending<'a>(state: &ClusterState<'a>) -> Option<Recovery<'a>> {
         let is_own =
             |mark: &Restored| mark.backup == restore.from && mark.trigger == restore.trigger;
         let is_finished = marks.iter().any(|mark| is_own(mark) && mark.is_done);
-        let is_resumed = unfinished.is_some_and(is_own);
+        let is_resumed = unfinished.as_ref().is_some_and(is_own);
         return (!is_finished).then_some(Recovery::ForceNewCluster { restore, is_resumed });
     }
     if unfinished.is_some() {
@@ -107,21 +122,6 @@ fn pending<'a>(state: &ClusterState<'a>) -> Option<Recovery<'a>> {
             Some(Recovery::Blocked(Blocker::RestoreAwaitsRemoval { removal: Box::new(removal) }))
         }
     }
-}
-
-/// Whether `mark`, one of the `marks` on all hosts, belongs to a restore that must be completed.
-fn is_unfinished(state: &ClusterState<'_>, marks: &[Restored], mark: &Restored) -> bool {
-    let is_obsolete = if mark.is_forced_cluster() {
-        // A member that never carried out its forced new cluster remains an ordinary member while
-        // others serve.
-        state.members().is_some_and(|members| members.len() > 1)
-    } else {
-        // A restore changes no data until a majority has its mark. A mark that the majority lacks
-        // was superseded while this host was unreachable, or its restore never started.
-        let others = marks.iter().filter(|other| other.is_done && other.trigger != mark.trigger);
-        Quorum::of(state.desired.nodes.len()).is_met_by(others.count())
-    };
-    !mark.is_done && !is_obsolete
 }
 
 fn from_backup(state: &ClusterState<'_>, restore: &Restore, plan: &mut Draft<'_>) {
@@ -202,6 +202,7 @@ mod tests {
             backup: "a".to_owned(),
             revision_bump: BUMP,
             is_done,
+            ..Restored::default()
         };
         let manifest = Manifest { restored: Some(restored), ..manifest };
         let id = manifest.id.clone();
@@ -493,15 +494,15 @@ mod tests {
         let (second, mut facts) = (configuration(Some("second")), observed(&desired(3)));
         mark(&mut facts, "1", "first", true);
         assert_eq!(
-            revision_bump(&second, &facts, None),
+            revision_bump(&second, &facts, 0, 0),
             2 * BUMP,
             "no member reports its revision"
         );
         etcd_mut(&mut facts, "2").revision = BUMP + 70;
-        assert_eq!(revision_bump(&second, &facts, None), 2 * BUMP + 70);
+        assert_eq!(revision_bump(&second, &facts, 0, 0), 2 * BUMP + 70);
         mark(&mut facts, "3", "second", false);
         assert_eq!(
-            revision_bump(&second, &facts, None),
+            revision_bump(&second, &facts, 0, 0),
             BUMP,
             "all members get what the first one got"
         );

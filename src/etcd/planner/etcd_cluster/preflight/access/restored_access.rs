@@ -6,6 +6,7 @@ use crate::{etcd_cluster::change::Desired, timestamp::rfc3339};
 
 /// What a restore knows about access, besides the snapshot.
 #[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct RestoredAccess {
     /// A member reports that authentication is enabled.
     pub is_enabled_now: bool,
@@ -13,8 +14,10 @@ pub struct RestoredAccess {
     pub is_in_place: bool,
     /// When the newest record with enabled authentication was saved, in Unix milliseconds.
     pub saved_ms: Option<i64>,
-    /// Whether a record has the revocations.
+    /// Whether a record in the bucket, or a list on a data disk, has the revocations.
     pub has_record: bool,
+    /// Whether the source is a member or its disk, whose users and roles are as recent as its keys.
+    pub is_from_host: bool,
     /// The number of certificates that are known to be revoked.
     pub revoked: usize,
 }
@@ -54,6 +57,12 @@ impl RestoredAccess {
     /// Describes, for the plan, which users, roles and revocations apply after the restore.
     pub fn describe(self, desired: &Desired) -> String {
         let rules = match self.saved_ms {
+            _ if self.is_from_host && desired.keeps_rules() => {
+                "The users and roles are those of this data, unless another member's disk has \
+                 later ones."
+                    .to_owned()
+            }
+            _ if self.is_from_host => "The users and roles are those of this data.".to_owned(),
             _ if desired.keeps_rules() && self.is_enabled_now => {
                 "The cluster keeps its current users, roles and passwords.".to_owned()
             }

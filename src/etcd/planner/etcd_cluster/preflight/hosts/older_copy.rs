@@ -74,7 +74,7 @@ pub(crate) fn check_change(view: &View, _: &ClusterState<'_>, diagnostics: &mut 
 pub(crate) fn check_creation(view: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = &view.desired;
     let Some(restore) = &desired.restore else { return };
-    let old = old_directories(desired, &view.observed);
+    let old = old_directories(state);
     if !old.is_empty() {
         let lines = old.iter().map(|(key, path)| format!("\n  {path} on {}", desired.label(key)));
         diagnostics.warning(

@@ -121,8 +121,7 @@ mod tests {
         manifest.restored = Some(Restored {
             trigger: Some("fire".to_owned()),
             backup: "member:1".to_owned(),
-            revision_bump: 0,
-            is_done: false,
+            ..Restored::default()
         });
         let owner = host_mut(&mut refreshed, "1").owner.as_mut().expect("an owner");
         owner.manifest = manifest.to_json();

@@ -7,10 +7,7 @@ use crate::{
     backup::RestoreConfig,
     etcd_cluster::{
         copies::find_database,
-        preflight::{
-            View,
-            backup::{LOCKS, too_large},
-        },
+        preflight::{View, backup::too_large},
         spec::{config::Config, restore::DiskSource},
         state::lineage::next_incarnation,
     },
@@ -18,13 +15,14 @@ use crate::{
     units::size,
 };
 
-/// Pins the directory by its revision, and warns about what the restore will contain.
+/// Pins the directory by its revision. Returns its location and a description of its data, unless
+/// it cannot be restored.
 pub fn plan_disk_restore(
     stage: Stage,
     source: &DiskSource,
     view: &mut View,
     diagnostics: &mut Diagnostics,
-) {
+) -> Option<[String; 2]> {
     let desired = &view.desired;
     let name = &desired.name;
     let place = Config::RESTORE.member(RestoreConfig::FROM);
@@ -38,7 +36,7 @@ pub fn plan_disk_restore(
                 "That form applies only if no host has the cluster. Nothing was changed.",
             )
             .hint(format!("Run `terraform-provider-etcd doctor {name}`, which prints the steps."));
-        return;
+        return None;
     }
     if !desired.nodes.contains_key(key) {
         diagnostics.error(
@@ -46,7 +44,7 @@ pub fn plan_disk_restore(
             summary,
             format!("\"{key}\" is not a key of nodes. Nothing was changed."),
         );
-        return;
+        return None;
     }
     let label = desired.label(key);
     let Some(copies) = view.observed.host(key).and_then(|host| host.copies.as_ref()) else {
@@ -57,7 +55,7 @@ pub fn plan_disk_restore(
             let summary = format!("The data of {source} cannot be checked yet");
             diagnostics.warning(place, summary, format!("{cause} The apply needs it."));
         }
-        return;
+        return None;
     };
     let found = find_database(desired, source, copies);
     let database =
@@ -67,21 +65,16 @@ pub fn plan_disk_restore(
                 diagnostics
                     .error(place, summary, format!("{} Nothing was changed.", sentence(&cause)))
                     .hint(hint);
-                return;
+                return None;
             }
         };
+    let location = format!("{} on {label}", database.path);
     let detail = format!(
-        "Its database has revision {} and a size of {}, and keeps its users and roles. Writes that \
-         only its log has will be missing, such as those of the last moments before a crash. No \
-         backup was compared with it: `terraform-provider-etcd doctor {name}` does that.\n\n{}",
+        "Its database has revision {} and a size of {}. Writes that only its log has will be \
+         missing, such as those of the last moments before a crash. No backup was compared with \
+         it: `terraform-provider-etcd doctor {name}` does that.",
         database.revision,
         size(database.size_bytes),
-        LOCKS,
-    );
-    diagnostics.warning(
-        place,
-        format!("Cluster {name} will be restored from {} on {label}", database.path),
-        detail,
     );
     if desired.change.predecessor.is_none() {
         diagnostics.warning(
@@ -99,6 +92,7 @@ pub fn plan_disk_restore(
         restore.from.clone_from(&pinned);
     }
     view.answers.backup = Some((pinned, None));
+    Some([location, detail])
 }
 
 #[cfg(test)]

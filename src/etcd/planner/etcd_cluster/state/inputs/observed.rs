@@ -109,6 +109,26 @@ impl Observed {
         triggers
     }
 
+    /// The highest revision at which the observed hosts record that a restore has started.
+    pub(crate) fn restored_revision_on_hosts(&self) -> Option<i64> {
+        let marks = self.hosts.keys().filter_map(|key| self.manifest(key)?.restored);
+        marks.map(|mark| mark.revision.unwrap_or(mark.revision_bump)).max()
+    }
+
+    /// The highest revision that a member, a copy or a restore is known to have reached.
+    pub fn highest_revision(&self) -> i64 {
+        let mut revisions = Vec::from_iter(self.restored_revision());
+        for host in self.hosts.values().filter_map(Fact::known) {
+            revisions.extend(host.etcd.as_ref().map(|member| member.revision));
+            let Some(copies) = &host.copies else { continue };
+            revisions.extend(copies.member_revision);
+            revisions.extend(copies.databases.iter().map(|database| database.revision));
+            let points = copies.buckets.iter().flat_map(|bucket| bucket.point.iter().flatten());
+            revisions.extend(points.filter_map(|point| point.revision));
+        }
+        revisions.into_iter().max().unwrap_or_default()
+    }
+
     /// The records of a restore on the hosts of the configured nodes.
     pub(crate) fn restore_marks(&self, desired: &Desired) -> Vec<Restored> {
         let keys = desired.nodes.keys();

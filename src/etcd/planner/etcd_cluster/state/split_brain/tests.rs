@@ -122,8 +122,8 @@ fn hosts_that_a_restore_block_gave_up_rejoin() {
         manifest.restored = Some(Restored {
             trigger: Some("fire".to_owned()),
             backup: "member:1".to_owned(),
-            revision_bump: 0,
             is_done: true,
+            ..Restored::default()
         });
         host_mut(observed, node).owner.as_mut().expect("an owner").manifest = manifest.to_json();
     };

@@ -4,13 +4,15 @@ use futures::future::try_join_all;
 use host::{proto::ReadRulesRequest, rpc};
 use planner::{
     backup::access::Rules,
-    etcd_cluster::{backup_in_progress, kept_rules, names, restored_rules},
+    etcd_cluster::{
+        ClusterState, backup_in_progress, directories_with_rules, kept_rules, names, restored_rules,
+    },
     name::NodeKey,
 };
 use runtime::diagnostics::HostError;
 
-use super::{ClusterWork, lock_ignoring_poison};
-use crate::{etcd_cluster::restored::are_lost_rules_announced, restore::Backup};
+use super::{ClusterWork, lock_ignoring_poison, source::Source};
+use crate::etcd_cluster::restored::are_lost_rules_announced;
 
 impl ClusterWork<'_> {
     /// Returns the users and roles as JSON, or an empty string. They are also written to the hosts,
@@ -19,18 +21,23 @@ impl ClusterWork<'_> {
     pub(super) async fn keep_rules(
         &self,
         nodes: &[NodeKey],
-        backup: &Backup,
+        source: &Source,
     ) -> Result<String, HostError> {
         let is_resumed =
             backup_in_progress(self.desired, &lock_ignoring_poison(&self.last_observed)).is_some();
-        let sources = if is_resumed || self.desired.keeps_rules() { nodes } else { &[] };
-        let reads = sources.iter().map(|key| {
+        let mut sources: Vec<(NodeKey, String)> = Vec::new();
+        if !is_resumed && self.desired.keeps_rules() {
+            let at_start = ClusterState::new(self.desired, &self.job.view.observed);
+            sources = directories_with_rules(&at_start);
+        }
+        for key in nodes.iter().filter(|_| is_resumed || self.desired.keeps_rules()) {
+            if sources.iter().all(|(own, _)| own != key) {
+                sources.push((key.clone(), String::new()));
+            }
+        }
+        let reads = sources.iter().map(|(key, data_path)| {
             let request = ReadRulesRequest {
-                data_path: if is_resumed {
-                    String::new()
-                } else {
-                    self.current_configuration(key).paths(key).data
-                },
+                data_path: data_path.clone(),
                 saved_path: names::restored_rules(&self.desired.name, key),
             };
             self.hosts.call(key, "ReadRules", rpc!(read_rules, request))
@@ -39,8 +46,9 @@ impl ClusterWork<'_> {
         let found =
             responses.iter().flat_map(|read| &read.rules).filter_map(|text| Rules::parse(text));
         let is_announced = are_lost_rules_announced(self.hosts.context(), &self.desired.name);
-        let saved = backup.saved.rules.as_ref().map(|(rules, _)| rules);
-        let fault = if is_announced { None } else { backup.saved.error.as_deref() };
+        let record = source.backup().map(|backup| &backup.saved);
+        let saved = record.and_then(|record| record.rules.as_ref()).map(|(rules, _)| rules);
+        let fault = record.filter(|_| !is_announced).and_then(|record| record.error.as_deref());
         let rules = restored_rules(self.desired, is_resumed, found, saved, fault)?
             .map(|rules| rules.to_json());
         try_join_all(

@@ -1,0 +1,53 @@
+//! Keeps a copy of the revocation list beside each member's data.
+//!
+//! The list is on the system disk. If a host is reinstalled and only its data disk survives, a
+//! restore from that disk would otherwise accept every revoked certificate again.
+
+use std::{collections::BTreeSet, io::Write as _, path::Path};
+
+use formats::{name::Name, pki::revocation};
+
+use crate::{
+    failure::Failed,
+    files::{bounded, root::Root, tree::Tree},
+    state::ledger::{ItemKind, Ledger},
+};
+
+/// It is in `member`, so that it moves with the data and never counts as data itself.
+const NAME: &str = "revoked-serials";
+const UNFINISHED: &str = "revoked-serials.new";
+
+/// Updates the copy of a cluster's member, if that has data. A full or failing data disk must not
+/// block a revocation, so a failure is left to the next call.
+pub(crate) fn update(root: &Root, ledger: &Ledger, owner: &str) {
+    let cluster = owner.strip_prefix("etcd_cluster/").and_then(|name| Name::parse(name).ok());
+    let list = cluster.and_then(|name| bounded::text(&root.at(&revocation::list_path(&name))));
+    let Some((list, entry)) = list.zip(ledger.owners.get(owner)) else { return };
+    for (path, _) in entry.items.iter().filter(|(_, item)| item.kind == ItemKind::Data) {
+        let _ = write(&root.at(path), &list);
+    }
+}
+
+fn member(data: &Path) -> Result<Tree, Failed> {
+    Tree::open(data)?.subdirectory("member")
+}
+
+fn write(data: &Path, list: &str) -> Result<(), Failed> {
+    let member = member(data)?;
+    if read(data) == Some(revocation::parse(list)) {
+        return Ok(());
+    }
+    member.remove(UNFINISHED.as_ref())?;
+    let mut file = member.create_file(UNFINISHED)?;
+    file.write_all(list.as_bytes())
+        .and_then(|()| file.sync_all())
+        .map_err(|error| Failed::io("writing", member.path(), &error))?;
+    member.rename(UNFINISHED, &member, NAME)?;
+    member.sync()
+}
+
+/// The serial numbers in the list of a data directory.
+pub(super) fn read(data: &Path) -> Option<BTreeSet<u64>> {
+    let content = member(data).ok()?.read(NAME.as_ref()).ok()?;
+    Some(revocation::parse(str::from_utf8(content.expose()).ok()?))
+}
