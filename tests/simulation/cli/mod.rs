@@ -89,8 +89,9 @@ impl Cli {
         start_named(&self.network, self.state_name).await
     }
 
-    /// The output of `terraform-provider-etcd doctor`.
-    pub(crate) async fn doctor(&self, state: &State) -> String {
+    /// The output of `terraform-provider-etcd doctor`. The model has no `known_hosts`, and
+    /// accepts every key that is not pinned.
+    pub(crate) async fn doctor(&self, state: &State, known_hosts: Option<&str>) -> String {
         let resource = |(address, object): (&String, &Object)| {
             json!({
                 "mode": "managed",
@@ -102,7 +103,12 @@ impl Cli {
         let file =
             json!({ "version": 4, "resources": state.iter().map(resource).collect::<Vec<_>>() });
         let file = file.to_string();
-        let output = doctor_over(self.network.clone(), file.as_bytes(), names::CLUSTER);
+        let output = doctor_over(
+            self.network.clone(),
+            file.as_bytes(),
+            names::CLUSTER,
+            known_hosts.map(str::to_owned),
+        );
         Box::pin(output).await.unwrap_or_else(|error| panic!("{error}"))
     }
 

@@ -463,6 +463,7 @@ impl World {
             && self.member_list.iter().any(|member| member.id == member_id)
             && !self.is_excused()
             && !self.is_recovering()
+            && !self.repeats_recovery(key)
         {
             return violation(format!("the data of member {member_id:x} is set aside"));
         }

@@ -111,7 +111,7 @@ impl World {
         };
         let Built { request: parameters, content, .. } = &built;
         let cluster_id = id(&format!("{} {}", parameters.token, parameters.initial_cluster));
-        if cluster_id != self.cluster_id {
+        if cluster_id != self.cluster_id || built.is_from_member {
             self.replace_cluster(key, cluster_id, &built)?;
         } else if self.database.start.revision != built.first_revision() {
             return violation(format!("{key} is restored at another revision than its peers"));
@@ -148,7 +148,7 @@ impl World {
         if let Some(other) = others.next().filter(|_| !built.is_from_member) {
             return violation(format!("{key} is restored while {other} runs with the old data"));
         }
-        if !self.member_list.is_empty() && !self.is_recovering() {
+        if !self.member_list.is_empty() && !self.is_recovering() && !self.repeats_recovery(key) {
             return violation(format!("{key} is restored without a request"));
         }
         let revision = built.content.point.revision + request.revision_bump;
@@ -161,7 +161,9 @@ impl World {
         }
         let voters = self.member_list.iter().filter(|member| !member.is_learner);
         let voters = voters.map(|member| member.id).collect();
-        self.replaced_clusters.push(ReplacedCluster { cluster_id: self.cluster_id, voters });
+        if cluster_id != self.cluster_id {
+            self.replaced_clusters.push(ReplacedCluster { cluster_id: self.cluster_id, voters });
+        }
         let initial = request.initial_cluster.split(',');
         let members = initial.filter_map(|entry| entry.split_once('='));
         self.member_list = members

@@ -125,6 +125,14 @@ impl World {
         Ok(())
     }
 
+    /// Whether the only member is recovered from its own data again, which loses nothing. That
+    /// happens after a kill between its start and the record of it.
+    pub(crate) fn repeats_recovery(&self, key: &NodeKey) -> bool {
+        let has_all_writes =
+            |staged: &Staged| staged.is_from_member && staged.content.point == self.point();
+        self.member_list.len() == 1 && self.hosts[key].staged.as_ref().is_some_and(has_all_writes)
+    }
+
     /// Stages all that the stopped member of a host has in its log.
     pub(crate) fn stage_member(&mut self, key: &NodeKey, only_checks: bool) -> CallResult {
         let Some(own) = self.directory_of(key) else {

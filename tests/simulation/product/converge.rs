@@ -133,6 +133,7 @@ impl Run {
                     || world.has_outage()
                     || world.damages_transfers
                     || world.has_unnoticed_damage()
+                    || world.step_cli_fails_after.is_some()
                     || world.has_drained_host()
                     // Only its start shows that a reverted member cannot complete a quorum.
                     || (!world.has_quorum() && world.hosts.values().any(Host::has_stale_data))

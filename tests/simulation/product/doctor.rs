@@ -4,9 +4,12 @@
 //! that no client has seen (`replace_cluster` in the model), and with no wider access
 //! ([`Run::check_access`]).
 
+use std::time::Duration;
+
 use formats::name::NodeKey;
 
 use super::{
+    blueprint::CLUSTER,
     checks::{Check, Finding},
     converge::Outcome,
     events::{change, members},
@@ -18,10 +21,12 @@ use crate::model::{copies::Damage, fault::Fault, world::World};
 /// What is left of the cluster, besides its backups.
 pub(super) const REMAINS: [&str; 5] = ["member", "lone-member", "disks", "hosts", "nothing"];
 
+pub(super) const MISHAPS: [&str; 4] = ["none", "none", "damaged", "no-step-cli"];
+
 /// More than the calls of any recovery.
 pub(super) const MAX_CALLS: usize = 400;
 
-/// A damaged copy and the kill cost one each.
+/// The mishap and the kill cost one each.
 const MAX_APPLIES: usize = 4;
 
 impl Run {
@@ -31,8 +36,10 @@ impl Run {
             let mut world = self.world();
             world.commit();
             let remains = world.choose(&REMAINS);
-            let is_damaged = world.choose(&["intact", "intact", "damaged"]) == "damaged";
-            lose_cluster(&mut world, remains, is_damaged);
+            let mishap = world.choose(&MISHAPS);
+            lose_cluster(&mut world, remains, mishap == "damaged");
+            // On new hosts, this fails the recovery after its members have started.
+            world.step_cli_fails_after = (mishap == "no-step-cli").then_some(Duration::ZERO);
             Some(world.choose(&(0..MAX_CALLS).collect::<Vec<_>>()))
         };
         // The CA's standby is on a member's host.
@@ -41,12 +48,23 @@ impl Run {
         let mut last = String::new();
         for _ in 0..MAX_APPLIES {
             self.settle().await?;
-            let advice = self.cli.doctor(&self.user.state).await;
+            let mut advice = self.cli.doctor(&self.user.state, None).await;
+            if advice.contains("--known-hosts FILE") {
+                advice = self.cli.doctor(&self.user.state, Some("/dev/null")).await;
+            }
             self.world().log(format!("doctor: {advice}"));
             self.follow_advice(&advice)?;
             self.world().calls_until_kill = calls;
             let outcome = Box::pin(self.apply(None)).await?;
             calls = self.world().calls_until_kill.take();
+            self.world().step_cli_fails_after = None;
+            let status = self.user.state.get(CLUSTER).map(|cluster| cluster.values.get("status"));
+            if let Some(status) = status.and_then(|status| status.as_str())
+                && outcome == Outcome::Applied
+                && status.starts_with("incomplete")
+            {
+                return Err(Check::Promise.finding(format!("the apply succeeded: {status}")));
+            }
             match outcome {
                 Outcome::Applied | Outcome::NoChanges => return Ok(true),
                 other => last = format!("{other:?}"),
@@ -57,6 +75,8 @@ impl Run {
 
     /// Leaves a snapshot with users and certificates that have since been withdrawn.
     async fn change_access_after_backup(&mut self) -> Result<(), Finding> {
+        // A state forgets an unprotected cluster whose hosts were reinstalled.
+        self.user.blueprint.has_default_protection = true;
         self.converge().await?;
         self.world().fire_timers("backup");
         {

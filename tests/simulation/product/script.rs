@@ -9,7 +9,7 @@ use std::{collections::BTreeSet, fmt, str::FromStr};
 
 use tests::random::Random;
 
-use super::doctor::{MAX_CALLS, REMAINS};
+use super::doctor::{MAX_CALLS, MISHAPS, REMAINS};
 
 named_enum! {
     /// An optional part of the configuration. The CA, the cluster and a backup schedule are always
@@ -239,8 +239,8 @@ impl Script {
         let mut rounds = vec![Round { events: Vec::new(), seed }];
         for calls in (first..MAX_CALLS).step_by(spacing) {
             for remains in REMAINS {
-                let damage = random.pick(&["intact", "intact", "damaged"]);
-                let choices = vec![remains.to_owned(), damage.to_owned(), calls.to_string()];
+                let mishap = random.pick(&MISHAPS);
+                let choices = vec![remains.to_owned(), mishap.to_owned(), calls.to_string()];
                 let events = vec![(Event::InterruptRecovery, choices)];
                 rounds.push(Round { events, seed: random.below(1 << 24) as u64 });
             }

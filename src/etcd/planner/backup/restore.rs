@@ -34,10 +34,10 @@ pub struct RestoreConfig {
     /// - The path of a snapshot on the machine that runs OpenTofu or Terraform, such as
     ///   `./snapshot.db`.
     /// - `member:<key>`, to recover from a permanent loss of quorum: the member of that node forms
-    ///   a new cluster from its own data (`force-new-cluster`), and the other members rejoin it.
+    ///   a new cluster from its own data, and the other members rejoin it.
     /// - `disk:<key>`, if no host has the cluster any more: the database in the data directory of
-    ///   that node, such as a disk that has survived its VM. Every old data directory is moved
-    ///   aside first. Append `@<revision>` to select the directory with that revision, even in
+    ///   that node, such as a disk that has survived its VM. Once it is verified, every old data
+    ///   directory is moved aside. Append `@<revision>` to select the directory with that revision, even in
     ///   `deleted`.
     pub from: Attr<String>,
     /// Arbitrary string. Changing it triggers a restore, which stops all members and replaces the

@@ -84,7 +84,7 @@ pub enum Step {
         /// Whether the cluster exists, so that all members are stopped first.
         stops: bool,
     },
-    /// Recovers from permanent quorum loss by starting one member with `force-new-cluster`.
+    /// Recovers from permanent quorum loss by restoring the data of one member as a new cluster.
     ForceNewCluster { node: NodeKey },
     /// Stages and verifies the new data on these nodes, and then moves aside the data directories
     /// that no ledger lists.

@@ -1,7 +1,7 @@
 //! The report of `doctor`: the problems of `status`, those that only a longer observation shows,
 //! and what was checked.
 
-use std::mem;
+use std::{collections::BTreeSet, mem};
 
 use super::{
     authority::Authority,
@@ -41,14 +41,21 @@ pub struct DoctorReport {
 }
 
 /// The copies of the data of a cluster that may need a recovery, and what to do. `buckets` adds to
-/// what its hosts have reported.
+/// what its hosts have reported. `rekeyed_hosts` present another host key than the state has.
 pub fn advise(
     desired: &Desired,
     observed: &Observed,
     buckets: &[BucketCopy],
     ca: Option<&Authority>,
+    rekeyed_hosts: &BTreeSet<String>,
 ) -> Advice {
     let mut advice = Advice::of(&ClusterState::new(desired, observed), buckets);
+    if desired.nodes.values().any(|node| rekeyed_hosts.contains(&node.host)) {
+        let note = "A host presents another key than the state has. If it was rebuilt, its data \
+                    disk may have the newest data. Verify the new keys, save them in a file, and run:";
+        let command = format!("terraform-provider-etcd doctor {} --known-hosts FILE", desired.name);
+        advice.instructions = vec![Instruction::Note(note.to_owned()), Instruction::Run(command)];
+    }
     if let Some(ca) = ca.filter(|ca| ca.health > Health::Warning) {
         let note = format!(
             "CA {} cannot sign, and new members need it. If it is lost too, first follow \"Recover \

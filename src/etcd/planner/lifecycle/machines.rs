@@ -87,6 +87,12 @@ impl Machines {
         Diagnostic::warning(summary, sentence(why)).at(NODES.key(key.as_str())).into()
     }
 
+    /// Notes that an apply whose result was not saved has already used the planned machine of a
+    /// node.
+    pub fn mark_replaced(&mut self, key: &NodeKey) {
+        self.pending.retain(|pending| pending != key);
+    }
+
     /// The nodes whose previous machine still answers, so that Core has yet to replace it.
     pub(crate) fn to_be_replaced(&self) -> impl Iterator<Item = String> {
         self.pending.iter().filter(|key| self.probed.host(key).is_some()).map(ToString::to_string)

@@ -33,7 +33,8 @@ pub(super) fn run(arguments: &DoctorArguments) -> CommandResult {
         scope => scope?,
     };
     let access = host_access(&arguments.login)?;
-    let output = tokio::runtime::Runtime::new()?.block_on(diagnose(&access, &scope, name));
+    let diagnosed = diagnose(&access, &arguments.login, scope, name);
+    let output = tokio::runtime::Runtime::new()?.block_on(diagnosed);
     output.ok_or_else(|| {
         format!(
             "cluster {name} was not found. Run `terraform-provider-etcd status` with the same \
@@ -49,15 +50,30 @@ pub async fn doctor_over(
     dial: Arc<dyn Dial>,
     state: &[u8],
     name: &str,
+    known_hosts: Option<String>,
 ) -> Result<String, Box<dyn std::error::Error>> {
-    let access = access_through(Pool::over(dial, "the CLI"), &LoginArguments::default())?;
-    let output = diagnose(&access, &resources_in_state(state)?, name).await;
+    let login = LoginArguments { known_hosts, ..LoginArguments::default() };
+    let access = access_through(Pool::over(dial, "the CLI"), &login)?;
+    let output = diagnose(&access, &login, resources_in_state(state)?, name).await;
     Ok(output.ok_or_else(|| format!("cluster {name} was not found"))?.text)
 }
 
 /// `None` if the scope has no such cluster.
-async fn diagnose(access: &HostAccess, scope: &Scope, name: &str) -> Option<Output> {
-    let survey = Survey::run(access, scope, Depth::Diagnosis(name)).await;
+async fn diagnose(
+    access: &HostAccess,
+    login: &LoginArguments,
+    mut scope: Scope,
+    name: &str,
+) -> Option<Output> {
+    let mut survey = Survey::run(access, &scope, Depth::Diagnosis(name)).await;
+    // Only an apply updates the keys in the state, and a recovery needs the advice before that.
+    if login.known_hosts.is_some() && !survey.rekeyed_hosts.is_empty() {
+        let nodes = scope.resources.iter_mut().flat_map(|resource| resource.nodes.values_mut());
+        for node in nodes.filter(|node| survey.rekeyed_hosts.contains(&node.host)) {
+            node.host_key = None;
+        }
+        survey = Survey::run(access, &scope, Depth::Diagnosis(name)).await;
+    }
     let findings = Box::pin(survey.diagnose(access, name)).await;
     access.pool.close().await;
     let findings = findings?;

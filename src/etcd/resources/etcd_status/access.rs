@@ -35,11 +35,13 @@ pub(crate) struct Unobserved {
     pub(crate) reason: String,
     /// Whether the host answers, and the read-only login lacks what it needs there.
     pub(super) is_read_only_failure: bool,
+    /// Whether the host presents another key than the state has, so that `known_hosts` cannot help.
+    pub(super) has_outdated_pin: bool,
 }
 
 impl From<String> for Unobserved {
     fn from(reason: String) -> Self {
-        Self { reason, is_read_only_failure: false }
+        Self { reason, is_read_only_failure: false, has_outdated_pin: false }
     }
 }
 
@@ -72,7 +74,7 @@ impl HostAccess {
     /// One problem for each of `hosts` that failed in `results`.
     pub(crate) fn unreachable(&self, hosts: &[NodeConfig], results: &HostResults) -> Vec<Problem> {
         let problem = |node: &NodeConfig| {
-            let Unobserved { reason, is_read_only_failure } =
+            let Unobserved { reason, is_read_only_failure, .. } =
                 self.reachable_target(node, results).err()?;
             Some(if is_read_only_failure {
                 Problem::new(ProblemKind::NotReported, reason)
@@ -141,11 +143,13 @@ impl HostAccess {
         let failed = |reason, is_down: bool| Unobserved {
             reason,
             is_read_only_failure: target.profile.is_read_only && !is_down,
+            has_outdated_pin: false,
         };
         let call = async {
             let node = self.pool.reach(target, self.patience).await;
-            let node = node.map_err(|error| {
-                failed(connection_failure(&error, self.login_hint), error.is_unreachable())
+            let node = node.map_err(|error| Unobserved {
+                has_outdated_pin: error.is_wrong_key() && target.host_key.is_some(),
+                ..failed(connection_failure(&error, self.login_hint), error.is_unreachable())
             })?;
             call(node).await.map_err(|error| failed(error.to_string(), error.is_lost()))
         };

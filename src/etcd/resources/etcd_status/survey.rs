@@ -44,6 +44,8 @@ pub(crate) struct Survey {
     /// Each dependent is paired with the ID of its cluster.
     dependents: Vec<(String, Dependent)>,
     unreachable_hosts: Vec<Problem>,
+    /// The hosts that present another key than the state has.
+    pub(crate) rekeyed_hosts: BTreeSet<String>,
     /// The only problem of each resource that the read-only login has not observed, by its index.
     unknown: BTreeMap<usize, Problem>,
     /// The latest steps of applies, oldest first.
@@ -87,10 +89,14 @@ impl Survey {
         let dependents = join_all(dependents).await.into_iter();
         let mut unreachable_hosts = access.unreachable(&scope.hosts, &ledgers);
         unreachable_hosts.extend(hidden_owners(scope, &ledgers));
+        let rekeyed = ledgers
+            .iter()
+            .filter(|(_, result)| result.as_ref().is_err_and(|one| one.has_outdated_pin));
         Self {
             dependents: dependents.chain(unobserved_migrations).flatten().collect(),
             resources,
             unreachable_hosts,
+            rekeyed_hosts: rekeyed.map(|(target, _)| target.host.clone()).collect(),
             unknown,
             recent_steps: recent_steps(&ledgers),
         }
@@ -176,7 +182,8 @@ impl Survey {
                     let buckets =
                         join_all(schedules.map(|one| recovery::bucket(one, &observed))).await;
                     let buckets: Vec<_> = buckets.into_iter().flatten().collect();
-                    all.recoveries.push(advise(desired, &observed, &buckets, ca.as_ref()));
+                    let rekeyed = &self.rekeyed_hosts;
+                    all.recoveries.push(advise(desired, &observed, &buckets, ca.as_ref(), rekeyed));
                 }
             }
         }

@@ -1,18 +1,20 @@
 //! Observes the nodes whose new settings may lead to another machine.
 
-use model::Diagnostics;
+use model::{Diagnostics, Model as _};
 use planner::{
+    config::common::Common,
     lifecycle::{
         check::Stage,
         identity::NodeChange,
         machines::{Machines, shared_host},
         on_hosts::{OnHosts as _, OnHostsExt as _},
     },
+    name::NodeKey,
     observation::observed::Observed,
 };
 use runtime::setup::ready;
 
-use super::{Read, ResourceType, attributes::Hosted as _, observe::probe};
+use super::{Read, ResourceType, attributes::Hosted as _, import, observe::probe};
 use crate::{context::Setup, remote::hosts::Hosts};
 
 /// Corrects `prior` for what is there. `known` has the facts of the refresh.
@@ -51,6 +53,10 @@ pub(super) async fn observe<K: ResourceType>(
     let mut corrected = nodes.clone();
     for change in changes {
         diagnostics.extend(machines.identify(change, &previous, before, &mut corrected));
+        let recorded = recorded_machine::<K>(&machines.probed, change.key);
+        if recorded.is_some() && recorded == change.now.machine {
+            machines.mark_replaced(change.key);
+        }
     }
     machines.refusal = shared_host(nodes, &corrected);
     // A failed update stores `prior`, which must remain readable.
@@ -59,4 +65,11 @@ pub(super) async fn observe<K: ResourceType>(
         None => *nodes = corrected,
     }
     machines
+}
+
+/// The `machine` of a node in the last configuration that was applied to its host.
+fn recorded_machine<K: ResourceType>(probed: &Observed, key: &NodeKey) -> Option<String> {
+    let owner = probed.host(key)?.owner.as_ref()?;
+    let values = import::recorded(&K::Config::schema(), &owner.id, &owner.manifest)?;
+    Common::of(&values).nodes.entries.remove(key.as_str())?.machine
 }

@@ -13,7 +13,7 @@
 //! | A directory that no ledger lists | Unknown | The same |
 //! | The newest backup | From its name | Exact with deltas; else a lower bound or unknown |
 //!
-//! The incarnation decides first, because a recovery can lower the revision. Within one, a copy is
+//! The incarnation decides first, because an old cluster may keep writing. Within one, a copy is
 //! proven to be newer only than one whose revision is exact. Where nothing is proven, the advice
 //! follows the highest known revision, and says that it does.
 

@@ -407,3 +407,83 @@ fn the_plan_agrees_that_a_current_survivor_is_best() {
     assert!(warnings.contains("running: incarnation 1, revision 50"), "{warnings}");
     assert!(!warnings.contains("newer") && sources(&warnings).is_empty(), "{warnings}");
 }
+
+#[test]
+fn disks_with_an_outdated_member_list_are_still_the_clusters() {
+    let mut facts = rebuilt([50, 52, 51]);
+    for (node, revision) in [("1", 50), ("2", 52), ("3", 51)] {
+        let mut grown = database(node, revision);
+        grown.peer_urls.push("https://10.0.1.14:2380".to_owned());
+        reinstall(&mut facts, node, grown);
+    }
+    assert_eq!(sources(&advice_for(&desired(3), &facts, &[bucket(1, Some(40))])), ["disk:2@52"]);
+}
+
+#[test]
+fn a_higher_copy_of_other_members_is_named_beside_the_advised_backup() {
+    let mut facts = observed(&desired(3));
+    for node in ["1", "2", "3"] {
+        let peer_urls = vec!["https://10.9.9.9:2380".to_owned()];
+        reinstall(&mut facts, node, DatabaseFact { peer_urls, ..database(node, 900) });
+    }
+    let advice = advice_for(&desired(3), &facts, &[bucket(1, Some(40))]);
+    assert_eq!(sources(&advice), ["latest"]);
+    assert!(advice.contains("Check these first, which have a higher known revision"), "{advice}");
+}
+
+#[test]
+fn no_disk_is_chosen_while_their_histories_disagree() {
+    let mut facts = rebuilt([50, 52, 900]);
+    for (node, revision, ids) in [("1", 50, [4, 5, 6]), ("2", 52, [4, 5, 6]), ("3", 900, [1, 2, 3])]
+    {
+        let disk = DatabaseFact { member_ids: ids.into(), ..database(node, revision) };
+        reinstall(&mut facts, node, disk);
+    }
+    let advice = advice_for(&desired(3), &facts, &[]);
+    assert_eq!(sources(&advice), [""; 0]);
+    for words in ["The disks disagree", "nodes 1, 2: revision 52", "node 3: revision 900"] {
+        assert!(advice.contains(words), "{advice}");
+    }
+    let later = DatabaseFact { member_ids: [4, 5, 6, 7].into(), ..database("3", 900) };
+    reinstall(&mut facts, "3", later);
+    assert_eq!(sources(&advice_for(&desired(3), &facts, &[])), ["disk:3@900"]);
+}
+
+#[test]
+fn the_advice_moves_on_from_a_damaged_copy() {
+    let mut facts = rebuilt([50, 52, 51]);
+    let error = "the database is corrupt".to_owned();
+    reinstall(&mut facts, "2", DatabaseFact { error, ..database("2", 52) });
+    assert_eq!(sources(&advice_for(&desired(3), &facts, &[bucket(1, Some(40))])), ["disk:3@51"]);
+}
+
+#[test]
+fn a_member_whose_log_is_damaged_is_recovered_from_its_database() {
+    let mut facts = survivor(false, bucket(1, Some(40)));
+    let copies = host_mut(&mut facts, "1").copies.as_mut().expect("copies");
+    copies.databases[0].log_error = "a record is corrupt".to_owned();
+    assert_eq!(sources(&advice_for(&desired(3), &facts, &[])), ["disk:1@50"]);
+}
+
+#[test]
+fn a_directory_that_was_moved_aside_stays_current_until_a_later_backup() {
+    let advised = |modified_ms| {
+        let mut facts = observed(&desired(3));
+        for node in ["1", "2", "3"] {
+            let path = "/var/lib/etcd/deleted/x".to_owned();
+            let moved = DatabaseFact { path, modified_ms: Some(modified_ms), ..database(node, 50) };
+            reinstall(&mut facts, node, moved);
+        }
+        sources(&advice_for(&desired(3), &facts, &[bucket(1, Some(40))])).concat()
+    };
+    assert_eq!([advised(1_797_845_401_000), advised(1_797_845_399_000)], ["disk:1@50", "latest"]);
+}
+
+#[test]
+fn the_revocations_on_any_surviving_disk_are_kept() {
+    let mut facts = rebuilt([50, 52, 51]);
+    for (node, serial) in [("1", 7), ("3", 8)] {
+        host_mut(&mut facts, node).copies.as_mut().expect("copies").revoked = Some([serial].into());
+    }
+    assert_eq!(facts.revoked(), [7, 8].into());
+}

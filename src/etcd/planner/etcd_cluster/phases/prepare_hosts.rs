@@ -81,11 +81,15 @@ pub(crate) fn after_quorum(state: &ClusterState<'_>, key: &NodeKey, draft: &mut 
     draft.extend(preparation.finish().steps);
 }
 
-/// Installs what hosts lack for a restore. The restore starts all members, so no restart is
-/// recorded as pending.
-pub(crate) fn for_restore(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+/// Installs what the selected hosts lack for a restore. The restore starts all members, so no
+/// restart is recorded as pending.
+pub(crate) fn for_restore(
+    state: &ClusterState<'_>,
+    is_selected: impl Fn(&NodeKey) -> bool,
+    plan: &mut Draft<'_>,
+) {
     let findings = plan.findings();
-    for key in findings.nodes() {
+    for key in findings.nodes().filter(|key| is_selected(key)) {
         install(state, key, plan);
         issue_certificates(key, &Role::ALL, plan);
         // If the version changes, the restore writes the files after it has moved the data aside.

@@ -57,13 +57,23 @@ fn both_serve(state: &ClusterState<'_>) -> Option<Split> {
 fn outnumbered(state: &ClusterState<'_>) -> Option<Split> {
     let keys = || state.nodes();
     let serving = keys().find(|key| state.is_healthy(key))?;
-    let other = keys().find(|key| state.is_outdated(key))?;
+    let other = keys().find(|key| state.is_outdated(key) && !is_given_up(state, serving, key))?;
     (state.members()?.len() < Quorum::of(state.desired.nodes.len()).size()).then(|| {
         Split::Outnumbered {
             serving: discard(state, serving),
             other: Location::of(state.desired, other),
         }
     })
+}
+
+/// Whether a node took no part in the restore that `serving` comes from. With that `restore` block,
+/// the operator has already given up its data.
+fn is_given_up(state: &ClusterState<'_>, serving: &NodeKey, key: &NodeKey) -> bool {
+    let restore = |key: &NodeKey| {
+        let mark = state.manifest(key)?.restored?;
+        Some((mark.trigger?, mark.backup))
+    };
+    restore(serving).is_some_and(|chosen| restore(key) != Some(chosen))
 }
 
 /// A minority serves, and nodes outside its member list have data. That is the state after a manual
@@ -82,15 +92,8 @@ fn excluded_majority(state: &ClusterState<'_>) -> Option<Split> {
     if quorum.is_met_by(voters) || !state.old_members().is_empty() {
         return None;
     }
-    // With a `restore` block, the operator has already given up the data of the hosts that took no
-    // part in it.
-    let restore = |key: &NodeKey| {
-        let mark = state.manifest(key)?.restored?;
-        Some((mark.trigger?, mark.backup))
-    };
-    let chosen = restore(serving);
     let mut outside = state.absent();
-    outside.retain(|key| is_established(key) && (chosen.is_none() || restore(key) == chosen));
+    outside.retain(|key| is_established(key) && !is_given_up(state, serving, key));
     let unobserved = outside.iter().filter(|key| state.host(key).is_none()).count();
     outside.retain(|key| state.has_data(key));
     // An apply removed these members, and was interrupted before it cleaned up their hosts.

@@ -67,8 +67,10 @@ pub(crate) fn force_new_cluster(
         });
         return;
     }
-    for_restore(state, plan);
+    for_restore(state, |key| key == node, plan);
     plan.push(Step::ForceNewCluster { node: node.clone() });
+    // If the data turns out to be damaged, the other hosts must still be free for another recovery.
+    for_restore(state, |key| key != node, plan);
     for key in others() {
         if let Some(host) = state.host(key) {
             add(state.desired, key, host, plan);

@@ -141,7 +141,7 @@ fn from_backup(state: &ClusterState<'_>, restore: &Restore, plan: &mut Draft<'_>
         let mark = state.manifest(key).and_then(|manifest| manifest.restored);
         mark.is_some_and(|mark| mark.has_completed(restore.trigger.as_deref()))
     };
-    for_restore(state, plan);
+    for_restore(state, |_| true, plan);
     plan.push(Step::RestoreMembers {
         nodes: all.iter().filter(|key| !is_restored(key)).cloned().collect(),
         from: restore.from.clone(),
@@ -163,7 +163,7 @@ mod tests {
             phases::plan::plan,
             plan::Plan,
             preflight::backup::{check_backup, check_on_version_path, scope},
-            render::restoration::{backup_in_progress, revision_bump},
+            render::restoration::{backup_in_progress, max_lease_ttl_s, revision_bump},
             spec::restore::{Restore, Restored},
             state::{cluster::ClusterState, inputs::manifest::Manifest},
             step::Step,
@@ -506,5 +506,32 @@ mod tests {
             BUMP,
             "all members get what the first one got"
         );
+    }
+
+    #[test]
+    fn the_bump_covers_the_distance_to_a_newer_copy() {
+        let (restore, facts) = (configuration(Some("now")), observed(&desired(3)));
+        assert_eq!(revision_bump(&restore, &facts, 5000, 1000), BUMP + 4000);
+        assert_eq!(revision_bump(&restore, &facts, 1000, 5000), BUMP);
+    }
+
+    #[test]
+    fn leases_are_dropped_by_the_age_of_the_data() {
+        let (restore, facts) = (configuration(Some("now")), observed(&desired(3)));
+        let now_ms = facts.host(&key("1")).expect("a host").now_ms;
+        let points = [None, Some(now_ms - 3_600_000), Some(now_ms + 3_600_000)];
+        let limits = points.map(|point_ms| max_lease_ttl_s(&restore, &facts, point_ms));
+        assert_eq!(limits, [600, 4200, 600].map(Some));
+    }
+
+    #[test]
+    fn a_resumed_restore_keeps_the_leases_that_its_first_members_have_kept() {
+        let (restore, mut facts) = (configuration(Some("now")), observed(&desired(3)));
+        for node in ["1", "2", "3"] {
+            mark(&mut facts, node, "now", false);
+        }
+        assert_eq!(max_lease_ttl_s(&restore, &facts, None), Some(600));
+        mark(&mut facts, "1", "now", true);
+        assert_eq!(max_lease_ttl_s(&restore, &facts, None), None);
     }
 }
