@@ -3,6 +3,7 @@
 
 mod ca_hosts;
 mod etcd_ansible;
+mod etcdutl;
 mod frozen_chains;
 mod history;
 mod passphrase;

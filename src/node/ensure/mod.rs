@@ -13,12 +13,12 @@ mod link;
 mod mount;
 mod ownership;
 mod port;
+pub(crate) mod revocation_copy;
 mod revocations;
 mod timer_helper;
 mod token_key;
 
 use crate::{
-    etcd::copies,
     failure::Failed,
     files::root::Root,
     proto::{EnsureRequest, EnsureResponse, Item, Outcome, item::Item as Desired},
@@ -97,7 +97,7 @@ pub(crate) fn ensure(
     if ledger != recorded {
         ledger.save(root)?;
     }
-    copies::revocations::update(root, &ledger, &request.owner);
+    revocation_copy::update(root, &ledger, &request.owner);
     // Release the lock first, so that several resources can share one reload.
     drop(lock);
     let is_reload = |item: &Item| matches!(item.item, Some(Desired::Reload(_)));

@@ -390,7 +390,11 @@ impl Node for Service {
         &self,
         request: Request<wire::ReadCopiesRequest>,
     ) -> Answer<wire::ReadCopiesResponse> {
-        Ok(Response::new(Box::pin(copies::read(&self.root, request.get_ref())).await?))
+        let request = request.get_ref();
+        let mut response = Box::pin(copies::read(&self.root, request)).await?;
+        response.has_built_data =
+            crate::etcd::restore::has_built_data(&self.root, &request.data_path);
+        Ok(Response::new(response))
     }
 
     async fn take_over(

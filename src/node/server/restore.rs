@@ -1,6 +1,5 @@
 //! The calls of a restore.
 
-use futures::StreamExt as _;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
@@ -113,17 +112,16 @@ enum Piece {
 /// Passes the deltas to the replay in order, until that stops reading. A broken stream only ends
 /// them early, which the replay detects.
 async fn feed(
-    stream: Streaming<wire::ReplayDeltasRequest>,
+    mut stream: Streaming<wire::ReplayDeltasRequest>,
     client: store::Downloader,
     sender: install::Sender,
     replies: &mpsc::UnboundedSender<Reply>,
 ) -> Result<(), Failed> {
-    let parts = stream.filter_map(async |message| message.ok()?.part);
     // A task starts the request even while an earlier delta is being read.
     let (queue, mut queued) = mpsc::channel(MAX_STARTED_DOWNLOADS);
     let starting = tokio::spawn(async move {
-        let mut parts = std::pin::pin!(parts);
-        while let Some(part) = parts.next().await {
+        while let Ok(Some(wire::ReplayDeltasRequest { part: Some(part) })) = stream.message().await
+        {
             let client = client.clone();
             let piece = tokio::spawn(async move {
                 match part {

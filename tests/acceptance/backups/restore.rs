@@ -21,6 +21,14 @@ fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
     site.apply()?.expect_ok();
     let member = site.member(1);
     member.etcdctl(&["put", "color", "green"])?;
+    let granted = member.etcdctl(&["lease", "grant", "600"])?;
+    member.etcdctl(&[
+        "put",
+        "leader",
+        "1",
+        "--lease",
+        granted.split(' ').nth(1).ok_or("an ID")?,
+    ])?;
     site.hosts()[2].root_text(&TAKE)?;
     member.etcdctl(&["put", "color", "red"])?;
     member.etcdctl(&["put", "later", "yes"])?;
@@ -42,7 +50,7 @@ fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
     {
         fs::write(&backup, damaged)?;
         let refused = site.apply()?;
-        refused.expect_output("Nothing was changed. Choose another backup");
+        refused.expect_output("Choose another backup");
         let mut titles = refused.text.lines().filter(|line| line.contains("Error: "));
         assert!(titles.all(|title| !title.contains("lost")), "{refused}");
         assert_eq!(pid("demo")?, pids.0);
@@ -55,6 +63,7 @@ fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
     assert_eq!(plan.code, 2, "{plan}");
     plan.expect_output("stop all members and restore backup latest");
     plan.expect_output("Cluster demo will be restored from 20");
+    let earlier = backups(&bucket, ".db.age").len();
     let events = Member { cluster: "events", port: 2479, ..site.member(1) };
     while_writing(&[events], || {
         site.apply()?.expect_ok();
@@ -63,6 +72,8 @@ fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
     assert_eq!(pid("events")?, pids.1);
     assert!(member.etcdctl(&["get", "color"])?.ends_with("green"));
     assert_eq!(member.etcdctl(&["get", "later"])?, "");
+    assert_eq!(member.etcdctl(&["get", "leader"])?, "");
+    assert_eq!(backups(&bucket, ".db.age").len(), earlier + 1, "the restore ends with a backup");
     let status = member.etcdctl(&["endpoint", "status", "--write-out=json"])?;
     let status: serde_json::Value = serde_json::from_str(&status)?;
     let revision = status[0]["Status"]["header"]["revision"].as_i64().ok_or("a revision")?;

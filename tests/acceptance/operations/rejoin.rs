@@ -63,6 +63,16 @@ fn recovers_from_quorum_loss_with_the_last_member() -> Outcome {
     let site = Site::running("saved")?;
     let first = site.member(1);
     first.etcdctl(&["put", "key", "value"])?;
+    for (key, ttl) in [("lock", "600"), ("session", "601")] {
+        let granted = first.etcdctl(&["lease", "grant", ttl])?;
+        first.etcdctl(&["put", key, "", "--lease", granted.split(' ').nth(1).ok_or("an ID")?])?;
+    }
+    // A client sees a revision that the surviving member lacks.
+    first.host.root_text(&["systemctl", "stop", "etcd-demo-1"])?;
+    site.member(2).await_leader()?;
+    let put = site.member(2).etcdctl(&["put", "key", "lost", "--write-out=json"])?;
+    let put: serde_json::Value = serde_json::from_str(&put)?;
+    let next = format!("--rev={}", put["header"]["revision"].as_i64().ok_or("a revision")? + 1);
     for (host, key) in site.hosts()[1..].iter().zip(["2", "3"]) {
         let script =
             format!("systemctl stop etcd-demo-{key}; rm -r /var/lib/etcd/etcd-demo-{key}/*");
@@ -77,18 +87,50 @@ fn recovers_from_quorum_loss_with_the_last_member() -> Outcome {
     assert_eq!(plan.code, 2, "{plan}");
     plan.expect_output("force a new cluster from the data of node 1");
     plan.expect_output("add node 3 as a learner");
-    site.apply()?.expect_ok();
+    plan.expect_output("Leases with a TTL of at most 10 minutes could have expired");
+    let apply = site.apply()?;
+    apply.expect_ok();
+    apply.expect_output("could have expired: 1. Keys that were attached to them: 1.");
     assert_eq!(site.state(CLUSTER)?["status"], "ready");
-    for number in [2, 3] {
-        let value = site.member(number).etcdctl(&["get", "key", "--print-value-only"])?;
-        assert_eq!(value.trim(), "value");
+    for number in 1..=3 {
+        let keys = site.member(number).etcdctl(&["get", "", "--prefix"])?;
+        assert_eq!(keys.trim(), "key\nvalue\nsession");
     }
+    let watched = first.etcdctl(&["watch", "key", &next]).expect_err("its revision is gone");
+    assert!(watched.to_string().contains("compacted"), "{watched}");
     site.expect_no_change()?;
     site.down()
 }
 
 mod soak {
+    use lab::{HostSpec, Release};
+
     use super::*;
+
+    #[test]
+    fn a_member_without_room_for_its_copy_is_recovered_through_another_file_system() -> Outcome {
+        let site = Site::prepared("no-room", vec![HostSpec::new(Release::Bookworm); 3])?;
+        let (first, host) = (site.member(1), &site.hosts()[0]);
+        // etcd preallocates 128 MB for its log.
+        host.root_text(&["sh", "-ec", "mkdir /data; mount -t tmpfs -o size=1g,mode=755 x /data"])?;
+        site.write("main.tf", &site.with("data_dir = \"/data\"")?)?;
+        site.apply()?.expect_ok();
+        first.etcdctl(&["put", "key", "value"])?;
+        host.root_text(&["mount", "-o", "remount,size=200m", "/data"])?;
+        for (host, key) in site.hosts()[1..].iter().zip(["2", "3"]) {
+            let script = format!("systemctl stop etcd-demo-{key}; rm -r /data/etcd-demo-{key}/*");
+            host.root_text(&["sh", "-ec", &script])?;
+        }
+        let block = "restore {\n from = \"member:1\"\n trigger = \"full\"\n}";
+        site.write("main.tf", &site.with(block)?)?;
+        let apply = site.apply()?;
+        apply.expect_ok();
+        apply.expect_output("/var/lib/etcd/deleted/etcd-demo-1");
+        host.root_text(&["sh", "-ec", "grep -q value /var/lib/etcd/deleted/*/member/snap/db"])?;
+        assert_eq!(site.member(3).etcdctl(&["get", "key"])?, "key\nvalue");
+        site.expect_no_change()?;
+        site.down()
+    }
 
     #[test]
     fn removed_members_rejoin() -> Outcome {

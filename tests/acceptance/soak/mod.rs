@@ -9,6 +9,7 @@ mod faults;
 mod guides;
 mod joining;
 mod kms;
+mod many_deltas;
 mod new_vms;
 mod other_ca;
 mod password_only;

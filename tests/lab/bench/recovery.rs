@@ -16,7 +16,7 @@ use crate::{
     peers::provider::Provider,
 };
 
-/// The peak: two copies of the database on each new host, and one in the bucket.
+/// The peak: two copies of the database on each host of the manual recovery, and one in the bucket.
 pub(super) const DISK_GB: u64 = 24;
 
 /// 5,000 transactions of 100 values of 4 kB.
@@ -66,7 +66,7 @@ pub(super) fn measure(
         let what = "Recover 2 GB of 4 kB values on new hosts";
         let seconds = recovery.apply(what, &["-var=restore=new hosts"])?;
         let baseline = ("scp and tar of the archives, then curl, age, etcdutl and etcd", manual);
-        figures.seconds(what, Goal::Ratio(1.3), seconds, Some(baseline));
+        figures.seconds(what, Goal::Ratio(0.95), seconds, Some(baseline));
         hosts.iter().try_for_each(erase)?;
     }
     Ok(lab.down()?)

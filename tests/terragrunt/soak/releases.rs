@@ -42,6 +42,7 @@ plans! {
     the_tree_of_0_4_0_plans: "0.4.0",
     the_tree_of_0_5_0_plans: "0.5.0",
     the_tree_of_0_6_0_plans: "0.6.0",
+    the_tree_of_0_7_0_plans: "0.7.0",
 }
 
 #[test]

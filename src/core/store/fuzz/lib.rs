@@ -34,10 +34,11 @@ pub static SNAPSHOT: LazyLock<Vec<u8>> = LazyLock::new(|| {
 });
 
 fn empty_database() -> Vec<u8> {
-    let names = ["alarm", "auth", "authRoles", "authUsers", "key", "lease", "members", "meta"];
+    let names = "alarm auth authRoles authUsers key lease members members_removed meta";
+    let names: Vec<&str> = names.split(' ').collect();
     let leaf = |id: u64, count: u8| [&id.to_le_bytes()[..], &[2, 0, count, 0, 0, 0, 0, 0]].concat();
     let inline = [vec![0; 16], leaf(0, 0)].concat();
-    let mut root = leaf(2, 8);
+    let mut root = leaf(2, 9);
     let mut data = Vec::new();
     for (index, name) in names.iter().enumerate() {
         let offset = 16 * (names.len() - index) + data.len();
@@ -78,7 +79,8 @@ pub fn read(snapshot: &[u8], deltas: &[u8], target: i64) {
     let Ok(database) = Database::open(file.path()) else { return };
     let _ = database.summary();
     let _ = database.rules();
-    let _ = Database::open(file_with(snapshot).path()).and_then(|copy| copy.prepare(None, Some(600)));
+    let copy = file_with(snapshot);
+    let _ = Database::open(copy.path()).and_then(|copy| copy.prepare(None, Some(600)));
     if let Ok(mut selection) = Selection::of_snapshot(&database, |_| true, |_| {}) {
         let _ = selection.advance(&database, deltas, target, |_| true, |_| {});
     }

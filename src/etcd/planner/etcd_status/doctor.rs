@@ -52,7 +52,8 @@ pub fn advise(
     let mut advice = Advice::of(&ClusterState::new(desired, observed), buckets);
     if desired.nodes.values().any(|node| rekeyed_hosts.contains(&node.host)) {
         let note = "A host presents another key than the state has. If it was rebuilt, its data \
-                    disk may have the newest data. Verify the new keys, save them in a file, and run:";
+                    disk may have the newest data. Verify the new keys, save them in a file, and \
+                    run:";
         let command = format!("terraform-provider-etcd doctor {} --known-hosts FILE", desired.name);
         advice.instructions = vec![Instruction::Note(note.to_owned()), Instruction::Run(command)];
     }

@@ -153,6 +153,10 @@ impl Backup {
         }
     }
 
+    pub(crate) fn is_on_disk(&self) -> bool {
+        matches!(self.place, Place::Disk { .. })
+    }
+
     /// Approximate size of the database in bytes, if it is known before reading.
     pub(crate) fn size(&self) -> u64 {
         let manifest = self.manifest.as_ref();

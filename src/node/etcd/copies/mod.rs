@@ -4,7 +4,6 @@
 //! copy never changes it, and never holds up a member that runs or is about to start.
 
 pub(super) mod damage;
-pub(crate) mod revocations;
 
 use std::{
     collections::BTreeSet,
@@ -14,13 +13,14 @@ use std::{
     path::Path,
 };
 
+use formats::etcd::member::HOME;
 use store::database::{Database, Summary};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
-use super::restore;
 use crate::{
     backup,
+    ensure::revocation_copy,
     failure::Failed,
     files::{
         bounded,
@@ -32,6 +32,9 @@ use crate::{
         read_snapshot_response::Part,
     },
 };
+
+/// Where a recovery puts the copies that do not fit on the file system of the data.
+pub(super) const OTHER_PLACES: [&str; 2] = [HOME, "/var/lib"];
 
 const DATABASE: &str = "member/snap/db";
 const ATTEMPTS: usize = 20;
@@ -45,14 +48,14 @@ pub(crate) async fn read(
     let databases = tokio::task::block_in_place(|| databases(root, &request.data_path))?;
     let buckets = Box::pin(backup::newest_points(root, &request.cluster_id)).await?;
     let json = |bucket| serde_json::to_string(bucket).expect("plain data serializes to JSON");
-    let lists = databases.iter().filter_map(|found| revocations::read(&root.at(&found.path)));
+    let lists = databases.iter().filter_map(|found| revocation_copy::read(&root.at(&found.path)));
     let lists: Vec<BTreeSet<u64>> = lists.collect();
     Ok(ReadCopiesResponse {
         has_revocation_list: !lists.is_empty(),
         revoked: lists.into_iter().flatten().collect::<BTreeSet<_>>().into_iter().collect(),
         databases,
         buckets: buckets.iter().map(json).collect(),
-        has_built_data: restore::has_built_data(root, &request.data_path),
+        has_built_data: false,
     })
 }
 
@@ -113,8 +116,7 @@ pub(super) fn list_set_aside(root: &Root, data_path: &str) -> Vec<String> {
         date.is_some_and(|date| date.len() == 8 && date.bytes().all(|byte| byte.is_ascii_digit()))
     };
     let mut found = Vec::new();
-    let places: BTreeSet<&str> =
-        [parent, data_path].into_iter().chain(restore::OTHER_PLACES).collect();
+    let places: BTreeSet<&str> = [parent, data_path].into_iter().chain(OTHER_PLACES).collect();
     for above in places {
         let kept = format!("{above}/{SET_ASIDE_DIRECTORY}");
         let names = Tree::open(&root.at(&kept)).and_then(|kept| kept.names()).unwrap_or_default();

@@ -26,7 +26,6 @@ pub(crate) use install::install;
 pub(crate) use member::stage_member;
 pub(crate) use replay::replay;
 pub(crate) use snapshot::{receive, stage};
-pub(super) use staging::OTHER_PLACES;
 pub(crate) use staging::{discard, has_built_data};
 
 use crate::proto::{Outcome, RestoreResponse};

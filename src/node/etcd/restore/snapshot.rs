@@ -55,8 +55,8 @@ pub(crate) fn stage(
     Ok(response(Outcome::Added))
 }
 
-/// Writes a snapshot to `file`, and verifies the checksum at its end. That must also equal `sha256`,
-/// unless this is empty. Progress and errors are reported for `path`.
+/// Writes a snapshot to `file`, and verifies the checksum at its end. That must also equal
+/// `sha256`, unless this is empty. Progress and errors are reported for `path`.
 pub(crate) fn receive(file: &File, path: &str, sha256: &str, chunks: Chunks) -> Result<(), Failed> {
     let content = write(file, path, chunks);
     let content = content.map_err(|error| Failed::io("writing to", Path::new(path), &error))?;

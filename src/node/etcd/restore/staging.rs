@@ -7,11 +7,12 @@
 
 use std::{ffi::OsStr, io, path::PathBuf};
 
-use formats::{digest::sha256, etcd::member::HOME};
+use formats::digest::sha256;
 
 use super::response;
 use crate::{
     disk_space,
+    etcd::copies::OTHER_PLACES,
     failure::Failed,
     files::{
         atomic,
@@ -28,9 +29,6 @@ use crate::{
 /// The staged database.
 pub(super) const DATABASE: &str = "db";
 const BUILT_PREFIX: &str = "built-";
-
-/// Where a member's copy is staged if its own file system has no room for it.
-pub(in crate::etcd) const OTHER_PLACES: [&str; 2] = [HOME, "/var/lib"];
 
 /// A possible location of the directory.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -78,10 +78,8 @@ mod soak {
     #[test]
     fn the_last_member_has_restarted_and_another_is_damaged() -> Outcome {
         let operator = Operator::start("quorum", 1)?;
+        // Only the log has the last write before a crash, and it is not yet marked as committed.
         operator.etcdctl(1, "put /app/color blue")?;
-        // etcd syncs the commit index only with the next entry, and `force-new-cluster` discards
-        // what follows that index. So the very last write before a crash may be lost.
-        operator.etcdctl(1, "put /app/last write")?;
         (1..=3).try_for_each(|host| operator.host(host).kill())?;
         let database = operator.host(2).root_directory().join("srv/etcd/etcd-k8s-2/member/snap/db");
         fs::write(database, "damaged")?;
@@ -94,10 +92,51 @@ mod soak {
         doctor.expect_output("Recover from the member of node 1");
         operator.place(&[1, 2, 4])?;
         let apply = operator.apply()?;
-        apply.expect_output("was copied before the recovery");
+        apply.expect_output("The previous data was moved aside");
         assert!(!apply.text.contains("another copy of the data"), "{apply}");
         assert_eq!(kept_copies(&operator, 1, "green")?, 1);
-        operator.follow(hint(&doctor, "terraform-provider-etcd backup"))?.expect_ok();
         finish(operator, &[&block], "blue")
+    }
+
+    #[test]
+    fn a_damaged_disk_moves_nothing_and_the_next_one_is_advised() -> Outcome {
+        let operator = Operator::start("damaged-disk", 0)?;
+        operator.etcdctl(1, "put /app/color blue")?;
+        // Such a value has pages of its own, which only a full verification reads.
+        operator.etcdctl(1, "put /app/large $(head -c 50000 /dev/zero | tr '\\0' x)")?;
+        for number in 0..20 {
+            operator.etcdctl(1, &format!("put /app/later {number}"))?;
+        }
+        operator.on(2, "systemctl stop etcd-k8s-2")?;
+        operator.await_quorum(1)?;
+        operator.etcdctl(1, "put /app/last write")?;
+        (1..=3).try_for_each(|host| operator.reinstall_with_disk(host))?;
+        let of_ca = operator.blocks((RECOVERY, "## All hosts are lost"), "terraform")?.remove(1);
+        let of_ca = of_ca.replace("4f1c…", &operator.attribute(CA, "root_fingerprint")?);
+        operator.add(CA, &of_ca)?;
+
+        let (_, block) = operator.follow_doctor()?;
+        let host = if block.contains("disk:1") { 1 } else { 3 };
+        let path = format!("srv/etcd/etcd-k8s-{host}/member/snap/db");
+        let path = operator.host(host).root_directory().join(path);
+        let mut database = fs::read(&path)?;
+        for page in database.chunks_mut(4096) {
+            if page.windows(10).any(|bytes| bytes == b"/app/large") {
+                page.fill(0);
+            }
+        }
+        fs::write(path, database)?;
+        let failed = operator.site().apply()?;
+        failed.expect_output("the database is corrupt");
+        failed.expect_output("terraform-provider-etcd doctor");
+        for host in 1..=3 {
+            operator.on(host, &format!("test -f /srv/etcd/etcd-k8s-{host}/member/snap/db"))?;
+        }
+
+        operator.edit(&block, "")?;
+        let (_, block) = operator.follow_doctor()?;
+        assert!(block.contains(&format!("disk:{}", 4 - host)), "{block}");
+        operator.apply()?;
+        finish(operator, &[&block, &of_ca], "blue")
     }
 }

@@ -1,5 +1,7 @@
 //! The guide for Patroni: Debian's Patroni keeps its primary while the cluster changes.
 
+mod restore;
+
 use std::{error::Error, fs, thread, time::Duration};
 
 use lab::{Host, HostSpec, Release};
@@ -271,79 +273,5 @@ fn patroni_keeps_its_leader_while_all_hosts_drain_and_reboot_at_once() -> Outcom
     expect_progress(&site, primary, replica, "patches")?;
     assert_eq!(leadership(&site, primary)?, elected, "{}", journal(primary));
     site.expect_no_change()?;
-    site.down()
-}
-
-#[test]
-fn the_primary_outlasts_a_restore_by_the_guide() -> Outcome {
-    restore_after_a_switchover("patroni-restore", false)
-}
-
-#[test]
-fn the_primary_outlasts_the_restore_of_a_cluster_that_is_down() -> Outcome {
-    restore_after_a_switchover("patroni-outage", true)
-}
-
-/// The snapshot's leader key names the host that is a lagging replica by the time of the restore.
-fn restore_after_a_switchover(name: &str, is_down: bool) -> Outcome {
-    let site = with_rbac(name, "3.7.3")?;
-    let (replica, primary) = (&site.hosts()[3], &site.hosts()[4]);
-    expect_progress(&site, replica, primary, "created")?;
-    site.member(1).etcdctl(&["snapshot", "save", "/root/snapshot.db"])?;
-    let leader = format!("db-{}", primary.address());
-    let leads = || {
-        let holder = site.member(3).etcdctl(&["get", "/service/main/leader", "--print-value-only"]);
-        holder.is_ok_and(|holder| holder == leader)
-            && sql(primary, "select pg_is_in_recovery()").is_ok_and(|text| text == "f")
-    };
-    let switchover =
-        format!("patronictl -c /etc/patroni/config.yml switchover --force --candidate {leader}");
-    wait(primary, "the replica is promoted", || {
-        // Patroni refuses a candidate that has not yet reported its position.
-        let _ = primary.root_text(&["sh", "-c", &switchover]);
-        leads()
-    })?;
-    expect_progress(&site, primary, replica, "switched")?;
-    let (_, started) = leadership(&site, primary)?;
-    let sender = sql(primary, "select pid from pg_stat_replication")?;
-    primary.root_text(&["sh", "-ec", &format!("kill -STOP {sender}")])?;
-    sql(primary, "create table orders as select repeat('x', 500) from generate_series(1, 5000)")?;
-
-    let snapshot = site.hosts()[0].root_directory().join("root/snapshot.db");
-    let block = format!("restore {{\nfrom = \"{}\"\ntrigger = \"1\"\n}}", snapshot.display());
-    site.write("main.tf", &site.with(&block)?)?;
-    let plan = site.plan()?;
-    plan.expect_output("All writes after that snapshot was taken will be lost.");
-    plan.expect_output("Clients with the password of patroni must log in again");
-
-    plan.expect_output("Locks and leader keys return to their former holders");
-
-    let steps = demo_code(GUIDE, "### Restore the cluster", "shell")?;
-    let [pause, stop, kill, delete, start, resume] = &steps[..] else {
-        return Err("six commands".into());
-    };
-    let run = |host: &Host, script: &str| host.root_text(&["sh", "-ec", script]);
-    if is_down {
-        for host in &site.hosts()[..3] {
-            run(host, "systemctl stop --no-block 'etcd-demo-?.service'")?;
-        }
-        wait(primary, "the primary outlasts etcd", || journal(primary).contains("failsafe"))?;
-    } else {
-        run(primary, pause)?;
-    }
-    for host in [primary, replica] {
-        run(host, if is_down { kill } else { stop })?;
-    }
-    site.apply()?.expect_ok();
-    run(&site.hosts()[0], delete)?;
-    run(primary, start)?;
-    wait(primary, "the primary has the leader key", leads)?;
-    run(replica, start)?;
-    run(primary, resume)?;
-    run(primary, &format!("kill -CONT {sender}"))?;
-    expect_progress(&site, primary, replica, "restored")?;
-    assert_eq!(sql(replica, "select count(*) from orders")?, "5000");
-    assert_eq!(leadership(&site, primary)?.1, started, "{}", journal(primary));
-    assert!(!journal(primary).contains("demot"), "{}", journal(primary));
     site.down()
 }

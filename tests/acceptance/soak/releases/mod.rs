@@ -87,7 +87,7 @@ struct Case {
 impl Case {
     /// Whether its helper has every safety repair, so that no plan updates it.
     fn has_safe_helper(&self) -> bool {
-        self.name == "0.6.0"
+        matches!(self.name, "0.6.0" | "0.7.0")
     }
 }
 
@@ -134,6 +134,11 @@ fn upgrades_from_0_5_0() -> Outcome {
 #[test]
 fn upgrades_from_0_6_0() -> Outcome {
     check_upgrade(&with_backups("0.6.0", &[]))
+}
+
+#[test]
+fn upgrades_from_0_7_0() -> Outcome {
+    check_upgrade(&with_backups("0.7.0", &[]))
 }
 
 fn with_backups(name: &'static str, repairs: &'static [&'static str]) -> Case {

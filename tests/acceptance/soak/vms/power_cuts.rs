@@ -140,9 +140,9 @@ fn power_cuts_during_create_renewal_backup_and_restore_lose_nothing() -> Outcome
     })?;
 
     // At the first cut, the new data is being built while the member serves. At the second, the
-    // member is stopped, and its old data is being moved aside. An apply may outlast a cut, so each
-    // gets its own restore.
-    for call in ["RestoreData", "SetDataAside"] {
+    // member is stopped, and its old data is being moved aside. At the third, the new data is being
+    // installed. An apply may outlast a cut, so each gets its own restore.
+    for call in ["BuildData", "SetDataAside", "InstallData"] {
         let after_backup = client.write()?;
         scene.configure(&restore("backup.db.age", call), &schedule())?;
         cut_during_apply(&mut scene, &["calling", call])?;

@@ -21,7 +21,7 @@ pub(crate) fn empty_database() -> Vec<u8> {
     });
     let mut meta = [0xED0C_DAED_u32, 2, 512, 0].map(u32::to_le_bytes).concat();
     // The root page, its sequence, the free list, the number of pages and the transaction.
-    meta.extend([2, 0, u64::MAX, 4, 1].map(u64::to_le_bytes).concat());
+    meta.extend([2, 0, u64::MAX, 3, 1].map(u64::to_le_bytes).concat());
     let fnv = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
     let checksum = meta.iter().fold(0xcbf2_9ce4_8422_2325, fnv);
     let mut page = [vec![0; 16], meta, checksum.to_le_bytes().to_vec()].concat();

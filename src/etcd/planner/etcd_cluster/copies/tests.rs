@@ -114,10 +114,7 @@ fn a_current_survivor_is_forced() {
                    gone_nodes = ["2", "3"]
                  }
             3. Run `tofu apply`.
-            4. Restart API servers and other clients that watch keys.
-            5. Remove the block, and apply again.
-            6. Back up the recovered cluster:
-                 terraform-provider-etcd backup k8s"#]],
+            4. Remove the block, and apply again."#]],
     );
 }
 
@@ -149,12 +146,8 @@ fn a_stale_survivor_leaves_and_the_backup_is_restored() {
                      region = "eu-central-1"
                    }
                  }
-            4. Stop the clients that elect a leader in etcd, such as Patroni.
-            5. Run `tofu apply`.
-            6. Restart API servers and other clients that watch keys.
-            7. Remove the block, and apply again.
-            8. Back up the recovered cluster:
-                 terraform-provider-etcd backup k8s"#]],
+            4. Run `tofu apply`.
+            5. Remove the block, and apply again."#]],
     );
 }
 
@@ -175,10 +168,8 @@ fn the_highest_of_the_surviving_disks_is_restored() {
                  restore {
                    from = "disk:2@52"
                  }
-            2. Stop the clients that elect a leader in etcd, such as Patroni.
-            3. Run `tofu apply`.
-            4. Restart API servers and other clients that watch keys.
-            5. Remove the block, and apply again."#]],
+            2. Run `tofu apply`.
+            3. Remove the block, and apply again."#]],
     );
 }
 

@@ -168,10 +168,7 @@ mod tests {
             state::{cluster::ClusterState, inputs::manifest::Manifest},
             step::Step,
         },
-        lifecycle::{
-            check::Stage,
-            on_hosts::{OnHosts as _, View},
-        },
+        lifecycle::on_hosts::OnHosts as _,
         observation::{facts::OwnerFact, observed::Observed},
     };
 
@@ -397,28 +394,6 @@ mod tests {
         assert!(steps[0].starts_with("remove member"), "{steps:?}");
         assert!(steps.contains(&"move the data directory of node 3 aside".to_owned()));
         assert!(steps.contains(&"add node 3 as a learner".to_owned()));
-    }
-
-    #[test]
-    fn a_restore_is_refused_at_plan_if_etcdutl_lacks_its_flags() {
-        let is_refused = |patch, from: &str, trigger| {
-            let mut desired = configuration(trigger);
-            desired.version = Version::new(3, 5, patch);
-            from.clone_into(&mut desired.restore.as_mut().expect("it").from);
-            let before = desired.with(|next| next.restore = None);
-            let view = View {
-                before: Some(before.clone()),
-                ..View::of(desired.with_previous(&before), observed(&before))
-            };
-            let mut diagnostics = Desired::check(Stage::PlanChange, &view).0.into_iter();
-            diagnostics.any(|diagnostic| {
-                diagnostic.is_error() && diagnostic.detail().contains("--bump-revision")
-            })
-        };
-        assert!(is_refused(9, "./snapshot.db", Some("now")));
-        assert!(!is_refused(10, "./snapshot.db", Some("now")));
-        assert!(!is_refused(9, "member:1", Some("now")));
-        assert!(!is_refused(9, "./snapshot.db", None));
     }
 
     #[test]

@@ -47,8 +47,8 @@ impl RestoredAccess {
             "{who} must log in again, because their tokens stop working. Some do not until they \
              are restarted: Patroni leaves PostgreSQL without a primary meanwhile."
         );
-        let hint = "Restart these clients after the apply. Before it, stop Patroni, as in \
-                    \"Restore the cluster\" in the guide \"Connect clients\".";
+        let hint = "Restart these clients after the apply. For Patroni, see \"Restore the \
+                    cluster\" in the guide \"Connect clients\".";
         let summary =
             format!("Cluster {}: clients with a password must log in again", desired.name);
         Some(Diagnostic::warning(summary, detail).with_hint(hint))

@@ -60,7 +60,14 @@ impl ClusterWork<'_> {
         backup: &Backup,
         header: StageHeader,
     ) -> Result<(), HostError> {
-        let (snapshot, feeding) = backup.read().await?;
+        let (snapshot, feeding) = backup.read().await.map_err(|error| {
+            if !backup.is_on_disk() {
+                return error.into();
+            }
+            let hint = "No data was replaced. Run `terraform-provider-etcd doctor`, which prints \
+                        the steps for another copy if this one is damaged.";
+            HostError::refused(error.to_string(), hint)
+        })?;
         let node = self.hosts.node(key).await?;
         let progress = Progress::bytes(format!("sending the backup to node {key}"));
         let snapshot = progress.reader(snapshot, Some(backup.size()));

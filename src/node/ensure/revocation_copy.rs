@@ -19,7 +19,7 @@ const UNFINISHED: &str = "revoked-serials.new";
 
 /// Updates the copy of a cluster's member, if that has data. A full or failing data disk must not
 /// block a revocation, so a failure is left to the next call.
-pub(crate) fn update(root: &Root, ledger: &Ledger, owner: &str) {
+pub(super) fn update(root: &Root, ledger: &Ledger, owner: &str) {
     let cluster = owner.strip_prefix("etcd_cluster/").and_then(|name| Name::parse(name).ok());
     let list = cluster.and_then(|name| bounded::text(&root.at(&revocation::list_path(&name))));
     let Some((list, entry)) = list.zip(ledger.owners.get(owner)) else { return };
@@ -47,7 +47,7 @@ fn write(data: &Path, list: &str) -> Result<(), Failed> {
 }
 
 /// The serial numbers in the list of a data directory.
-pub(super) fn read(data: &Path) -> Option<BTreeSet<u64>> {
+pub(crate) fn read(data: &Path) -> Option<BTreeSet<u64>> {
     let content = member(data).ok()?.read(NAME.as_ref()).ok()?;
     Some(revocation::parse(str::from_utf8(content.expose()).ok()?))
 }
