@@ -62,15 +62,12 @@ fn calls(site: &Site) -> Result<Vec<(String, String)>, Box<dyn std::error::Error
 fn recovers_from_quorum_loss_with_the_last_member() -> Outcome {
     let site = Site::running("saved")?;
     let first = site.member(1);
-    first.etcdctl(&["put", "key", "value"])?;
     for (key, ttl) in [("lock", "600"), ("session", "601")] {
         let granted = first.etcdctl(&["lease", "grant", ttl])?;
         first.etcdctl(&["put", key, "", "--lease", granted.split(' ').nth(1).ok_or("an ID")?])?;
     }
-    // A client sees a revision that the surviving member lacks.
-    first.host.root_text(&["systemctl", "stop", "etcd-demo-1"])?;
-    site.member(2).await_leader()?;
-    let put = site.member(2).etcdctl(&["put", "key", "lost", "--write-out=json"])?;
+    // A watch waits for the next revision, which the lost members may have used already.
+    let put = first.etcdctl(&["put", "key", "value", "--write-out=json"])?;
     let put: serde_json::Value = serde_json::from_str(&put)?;
     let next = format!("--rev={}", put["header"]["revision"].as_i64().ok_or("a revision")? + 1);
     for (host, key) in site.hosts()[1..].iter().zip(["2", "3"]) {

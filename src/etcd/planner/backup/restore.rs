@@ -37,8 +37,8 @@ pub struct RestoreConfig {
     ///   a new cluster from its own data, and the other members rejoin it.
     /// - `disk:<key>`, if no host has the cluster any more: the database in the data directory of
     ///   that node, such as a disk that has survived its VM. Once it is verified, every old data
-    ///   directory is moved aside. Append `@<revision>` to select the directory with that revision, even in
-    ///   `deleted`.
+    ///   directory is moved aside. Append `@<revision>` to select the directory with that
+    ///   revision, even in `deleted`.
     pub from: Attr<String>,
     /// Arbitrary string. Changing it triggers a restore, which stops all members and replaces the
     /// cluster's data. All writes since the backup are lost. If it is unset, the backup is restored

@@ -208,7 +208,8 @@ async fn create_locked<K: ResourceType>(
             } else {
                 // A recovery is an update, which no error taints.
                 let next = format!(
-                    "The recovered {} is in the state, and the next apply completes it. Status: {}.",
+                    "The recovered {} is in the state, and the next apply completes it. \
+                     Status: {}.",
                     K::Desired::WHAT,
                     desired.status(&run_result.observed)
                 );

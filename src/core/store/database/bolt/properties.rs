@@ -169,8 +169,8 @@ fn damaged_input_never_reaches_a_revision_that_it_lacks() {
     );
     check(
         500,
-        // The rest of the root page is padding.
-        |random| (2 * PAGE_BYTES + random.below(520), random.byte()),
+        // The third page is the root.
+        |random| (2 * PAGE_BYTES + random.below(PAGE_BYTES), random.byte()),
         |(at, byte)| {
             let mut damaged = database.clone();
             damaged[at] = byte;

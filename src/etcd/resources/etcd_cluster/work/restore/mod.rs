@@ -2,16 +2,16 @@
 //!
 //! A backup, a surviving disk and a surviving member take the same path:
 //!
-//! | Stage | Where | What a failure leaves |
-//! |---|---|---|
-//! | Stage the database, and apply the deltas | [`source`] | The old data, in place |
-//! | Verify it, merge the access, drop expired leases | [`ClusterWork::prepare_databases`] | The same |
-//! | Write the membership, and bump the revision | [`ClusterWork::build_data`] | The same |
-//! | Stop the members, and swap the data | [`ClusterWork::replace_data`] | A mark, from which the next apply resumes |
-//! | Start them, and compare their hashes | [`start`] | The restored data |
-//! | Back up | [`backup`] | A warning |
+//! 1. Stage the database, and apply the deltas: [`source`].
+//! 2. Verify it, merge the access, and drop expired leases: [`ClusterWork::prepare_databases`].
+//! 3. Write the membership, and bump the revision: [`ClusterWork::build_data`]. A failure up to
+//!    here leaves the old data in place.
+//! 4. Stop the members, and swap the data: [`ClusterWork::replace_data`]. A failure leaves a mark,
+//!    from which the next apply resumes.
+//! 5. Start them, and compare their hashes: [`start`].
+//! 6. Back up: [`backup`]. A failure is only a warning.
 //!
-//! A source decides only the first row.
+//! A source decides only the first stage.
 
 mod backup;
 mod disk;
