@@ -48,7 +48,7 @@ pub trait Work: Send + Sync {
 
     /// Whether a step that fails with this error is followed by a new observation and a new plan,
     /// instead of being retried.
-    fn invalidates_plan(&self, _error: &Self::Error) -> bool {
+    fn invalidates_plan(&self, _step: &Self::Step, _error: &Self::Error) -> bool {
         false
     }
 
@@ -222,7 +222,7 @@ pub async fn run<W: Work>(
             return Err(Error::Stuck(first.clone()));
         }
         let changed = match wave(work, &next, deadline, &limits, round).await {
-            Err(Error::Step { source, .. }) if work.invalidates_plan(&source) => {
+            Err(Error::Step { step, source, .. }) if work.invalidates_plan(&step, &source) => {
                 debug!(error = %source, "planning again");
                 back_off(&mut pause, &limits).await;
                 previous = None;
@@ -393,7 +393,7 @@ async fn run_step<W: Work>(
             }
         };
         let retry = work.retry(&error);
-        if retry == Retry::Permanent || work.invalidates_plan(&error) {
+        if retry == Retry::Permanent || work.invalidates_plan(step, &error) {
             return Err(failed(error));
         }
         if *limits.stop.borrow() {

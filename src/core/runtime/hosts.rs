@@ -35,10 +35,11 @@ const RECORD_TIMEOUT: Duration = Duration::from_mins(2);
 const CALL_LIMIT: Duration = Duration::from_mins(15);
 
 /// Longest wait for the answer to a call: an unresponsive host must not block a run forever.
-/// Builds and snapshots have their own idle timeouts.
+/// A call that builds an image or moves a database takes as long as its size requires.
 fn limit(call: &str) -> Duration {
     match call {
-        "BuildImage" | "DownloadSnapshot" | "ReadSnapshot" | "KeepSnapshot" | "BackUp" => {
+        "BuildImage" | "DownloadSnapshot" | "ReadSnapshot" | "KeepSnapshot" | "BackUp"
+        | "BackUpCluster" | "StageMember" | "PrepareDatabase" | "InstallData" => {
             Duration::from_hours(24)
         }
         "Lock" | "Unlock" | "WriteJournal" | "ClearJournal" => RECORD_TIMEOUT,

@@ -53,11 +53,15 @@ pub(crate) enum Disruption {
 
 impl Disruption {
     /// Whether announcing this disruption permits `needed`. A plan without quorum cannot know the
-    /// ID of a member whose data is lost, so it announces the removal for that node.
+    /// ID of a member whose data is lost, so it announces the removal for that node. A restore
+    /// that loses a connection continues on the remaining nodes.
     fn permits(&self, needed: &Self) -> bool {
         match (self, needed) {
             (Self::RemoveLost { node, member_id: None }, Self::RemoveLost { node: other, .. }) => {
                 node == other
+            }
+            (Self::Restore { nodes, from }, Self::Restore { nodes: remaining, from: other }) => {
+                from == other && remaining.iter().all(|node| nodes.contains(node))
             }
             _ => self == needed,
         }

@@ -391,10 +391,8 @@ impl Node for Service {
         request: Request<wire::ReadCopiesRequest>,
     ) -> Answer<wire::ReadCopiesResponse> {
         let request = request.get_ref();
-        let mut response = Box::pin(copies::read(&self.root, request)).await?;
-        response.has_built_data =
-            crate::etcd::restore::has_built_data(&self.root, &request.data_path);
-        Ok(Response::new(response))
+        let has_built_data = crate::etcd::restore::has_built_data(&self.root, &request.data_path);
+        Ok(Response::new(Box::pin(copies::read(&self.root, request, has_built_data)).await?))
     }
 
     async fn take_over(

@@ -358,6 +358,8 @@ pub(crate) struct World {
     pub(crate) is_apply_ending: bool,
     /// The apply is killed when it has made this many more calls to hosts.
     pub(crate) calls_until_kill: Option<usize>,
+    /// Instead of that kill, the connection drops before the response.
+    pub(crate) only_disconnects: bool,
     pub(crate) kill: Arc<Notify>,
     /// The first violated invariant.
     pub(crate) violation: Option<String>,
@@ -469,6 +471,7 @@ impl World {
             effects: Vec::new(),
             is_apply_ending: false,
             calls_until_kill: None,
+            only_disconnects: false,
             kill: Arc::default(),
             violation: None,
             log: Vec::new(),

@@ -1,4 +1,5 @@
-//! A recovery is killed at some step, and the user then does only what `doctor` prints.
+//! A recovery is killed or loses a connection at some step, and the user then does only what
+//! `doctor` prints.
 //!
 //! The cluster must end with the newest readable data ([`Run::check_newest_copy`]), at a revision
 //! that no client has seen (`replace_cluster` in the model), and with no wider access
@@ -23,6 +24,8 @@ pub(super) const REMAINS: [&str; 5] = ["member", "lone-member", "disks", "hosts"
 
 pub(super) const MISHAPS: [&str; 4] = ["none", "none", "damaged", "no-step-cli"];
 
+pub(super) const INTERRUPTIONS: [&str; 2] = ["kill", "disconnect"];
+
 /// More than the calls of any recovery.
 pub(super) const MAX_CALLS: usize = 400;
 
@@ -40,7 +43,9 @@ impl Run {
             lose_cluster(&mut world, remains, mishap == "damaged");
             // On new hosts, this fails the recovery after its members have started.
             world.step_cli_fails_after = (mishap == "no-step-cli").then_some(Duration::ZERO);
-            Some(world.choose(&(0..MAX_CALLS).collect::<Vec<_>>()))
+            let calls = world.choose(&(0..MAX_CALLS).collect::<Vec<_>>());
+            world.only_disconnects = world.choose(&INTERRUPTIONS) == "disconnect";
+            Some(calls)
         };
         // The CA's standby is on a member's host.
         self.user.blueprint.is_standby_active = false;

@@ -9,7 +9,7 @@ use std::{collections::BTreeSet, fmt, str::FromStr};
 
 use tests::random::Random;
 
-use super::doctor::{MAX_CALLS, MISHAPS, REMAINS};
+use super::doctor::{INTERRUPTIONS, MAX_CALLS, MISHAPS, REMAINS};
 
 named_enum! {
     /// An optional part of the configuration. The CA, the cluster and a backup schedule are always
@@ -228,20 +228,22 @@ impl Script {
         Self { rounds, ..Self::generate(seed) }
     }
 
-    /// Together they kill each kind of recovery at each call.
-    pub(crate) const SEEDS_FOR_ALL_KILLS: u64 = 100;
+    /// Together they interrupt each kind of recovery at each call, in both ways.
+    pub(crate) const SEEDS_FOR_ALL_KILLS: u64 = 200;
 
-    /// Each kind of recovery is killed at a few calls, which are evenly spaced.
+    /// Each kind of recovery is interrupted at a few calls, which are evenly spaced.
     pub(crate) fn generate_kills(seed: u64) -> Self {
         let random = &mut Random::new(seed);
-        let spacing = usize::try_from(Self::SEEDS_FOR_ALL_KILLS).expect("a small number");
-        let first = usize::try_from(seed % Self::SEEDS_FOR_ALL_KILLS).expect("a small number");
+        let seeds = usize::try_from(Self::SEEDS_FOR_ALL_KILLS).expect("a small number");
+        let number = usize::try_from(seed % Self::SEEDS_FOR_ALL_KILLS).expect("a small number");
+        let spacing = seeds / INTERRUPTIONS.len();
+        let (interruption, first) = (INTERRUPTIONS[number / spacing], number % spacing);
         let mut rounds = vec![Round { events: Vec::new(), seed }];
         for calls in (first..MAX_CALLS).step_by(spacing) {
             for remains in REMAINS {
                 let mishap = random.pick(&MISHAPS);
-                let choices = vec![remains.to_owned(), mishap.to_owned(), calls.to_string()];
-                let events = vec![(Event::InterruptRecovery, choices)];
+                let choices = [remains, mishap, &calls.to_string(), interruption];
+                let events = vec![(Event::InterruptRecovery, choices.map(str::to_owned).to_vec())];
                 rounds.push(Round { events, seed: random.below(1 << 24) as u64 });
             }
         }

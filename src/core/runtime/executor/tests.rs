@@ -124,7 +124,7 @@ impl Work for Replanning {
         Retry::Transient
     }
 
-    fn invalidates_plan(&self, _: &Broken) -> bool {
+    fn invalidates_plan(&self, _: &Step, _: &Broken) -> bool {
         true
     }
 }

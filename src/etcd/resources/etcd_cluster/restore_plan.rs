@@ -70,6 +70,8 @@ struct Source {
     description: String,
     /// `None` for a member or a disk.
     backup: Option<Backup>,
+    /// Whether the time of its data is known.
+    has_age: bool,
 }
 
 fn is_creation(stage: Stage) -> bool {
@@ -87,11 +89,10 @@ async fn announce(
     let desired = &view.desired;
     let backup = source.backup.as_ref();
     let access = restored_access(view, backup, !is_new);
-    let has_age = backup.and_then(Backup::point_ms).is_some();
     let paragraphs = [
         source.description.clone(),
         host::sanitize(&describe_access(view, backup, access)),
-        describe_effects(desired, &view.observed, has_age),
+        describe_effects(desired, &view.observed, source.has_age),
     ];
     let summary = format!("Cluster {} will be {}", desired.name, source.action);
     diagnostics.warning(
@@ -137,6 +138,7 @@ fn from_member(
                       incarnation, and retention no longer deletes the earlier ones."
                 .to_owned(),
         backup: None,
+        has_age: false,
     })
 }
 
@@ -155,7 +157,8 @@ fn from_disk(
         view.answers.configured_backup = Some(restore.from.clone());
     }
     let [location, description] = plan_disk_restore(stage, source, view, diagnostics)?;
-    Some(Source { action: format!("restored from {location}"), description, backup: None })
+    let action = format!("restored from {location}");
+    Some(Source { action, description, backup: None, has_age: true })
 }
 
 async fn from_backup(
@@ -219,6 +222,7 @@ async fn from_backup(
     Some(Source {
         action: format!("restored from {}", found.name),
         description,
+        has_age: found.point_ms().is_some(),
         backup: Some(found),
     })
 }

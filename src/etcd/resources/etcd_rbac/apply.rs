@@ -136,7 +136,7 @@ impl Work for Run<'_> {
     }
 
     /// Another member may have to take over, and the checks must hold when the remaining steps run.
-    fn invalidates_plan(&self, error: &Failure) -> bool {
+    fn invalidates_plan(&self, _request: &Request, error: &Failure) -> bool {
         matches!(error, Failure::Transient(_))
     }
 

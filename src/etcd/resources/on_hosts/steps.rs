@@ -96,7 +96,7 @@ impl<K: Steps> Work for StepRunner<'_, K> {
     }
 
     /// A host that goes down during an update must not hold up the others of its lane.
-    fn invalidates_plan(&self, error: &HostError) -> bool {
+    fn invalidates_plan(&self, _step: &K::Step, error: &HostError) -> bool {
         self.job.announced.is_some()
             && error.is_unreachable()
             && self.retry(error) == Retry::Permanent

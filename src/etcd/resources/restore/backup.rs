@@ -82,7 +82,7 @@ pub(crate) struct Backup {
     pub(crate) offline_sha256: Option<String>,
     pub(crate) replay: Replay,
     pub(crate) saved: Saved,
-    /// When the bucket received it, in Unix seconds.
+    /// When the bucket received it, or etcd last wrote to its disk, in Unix seconds.
     pub(crate) written_s: Option<i64>,
     /// The revision of the newest snapshot in the bucket, or 0.
     pub(crate) newest_revision: i64,
@@ -147,7 +147,7 @@ impl Backup {
             offline_sha256: Some(String::new()),
             replay: Replay::default(),
             saved: Saved::default(),
-            written_s: None,
+            written_s: database.modified_ms.map(|at_ms| at_ms / 1000),
             listed_incarnation: 0,
             is_of_lineage: false,
         }

@@ -44,6 +44,7 @@ const CHUNK_BYTES: u64 = 256 << 10;
 pub(crate) async fn read(
     root: &Root,
     request: &ReadCopiesRequest,
+    has_built_data: bool,
 ) -> Result<ReadCopiesResponse, Failed> {
     let databases = tokio::task::block_in_place(|| databases(root, &request.data_path))?;
     let buckets = Box::pin(backup::newest_points(root, &request.cluster_id)).await?;
@@ -55,7 +56,7 @@ pub(crate) async fn read(
         revoked: lists.into_iter().flatten().collect::<BTreeSet<_>>().into_iter().collect(),
         databases,
         buckets: buckets.iter().map(json).collect(),
-        has_built_data: false,
+        has_built_data,
     })
 }
 

@@ -93,7 +93,8 @@ impl Scene {
         for host in &self.site.hosts()[..3] {
             run(host, "systemctl stop --no-block 'etcd-demo-?.service'")?;
         }
-        wait(self.primary(), words, || journal(self.primary()).contains(words))
+        let search = format!("journalctl -u patroni | grep -F '{words}'");
+        wait(self.primary(), words, || run(self.primary(), &search).is_ok())
     }
 
     fn restore(&self) -> Outcome {

@@ -72,11 +72,17 @@ impl World {
         }
     }
 
-    fn count_call(&mut self) {
-        if self.calls_until_kill == Some(0) {
+    /// Fails if the response to this call is lost.
+    fn count_call(&mut self) -> CallResult {
+        let is_due = self.calls_until_kill == Some(0);
+        self.calls_until_kill = self.calls_until_kill.and_then(|count| count.checked_sub(1));
+        if is_due && self.only_disconnects {
+            return Err(CallError::Unreachable);
+        }
+        if is_due {
             self.kill.notify_waiters();
         }
-        self.calls_until_kill = self.calls_until_kill.and_then(|count| count.checked_sub(1));
+        Ok(())
     }
 
     fn ca_at(&mut self, location: &Location) -> CallResult<&mut CaCopy> {
@@ -144,8 +150,7 @@ impl Call {
         };
         self.perform(move |world| {
             let result = work(world, &key);
-            world.count_call();
-            result
+            world.count_call().and(result)
         })
         .await
     }

@@ -9,7 +9,7 @@ use std::{
 
 use aws_lc_rs::digest::{Context, SHA256};
 
-use super::page::{HEADER_BYTES, Node, corrupt, length, number};
+use super::page::{HEADER_BYTES, Node, corrupt, length, number, used_bytes};
 
 const MAGIC: u64 = 0xED0C_DAED;
 const VERSION: u64 = 2;
@@ -132,6 +132,11 @@ impl Pages {
             return Err(corrupt("a page has another ID"));
         }
         let pages = 1 + length(buffer, 12, 4)?;
+        // One flipped bit would otherwise allocate gigabytes. bbolt may add one spare page.
+        let used_bytes = used_bytes(&buffer[..self.page_bytes])?;
+        if used_bytes.is_some_and(|used| pages > used / self.page_bytes + 1) {
+            return Err(corrupt("a page is larger than its elements"));
+        }
         read(buffer, 1, pages)?;
         Ok(&buffer[..pages * self.page_bytes])
     }

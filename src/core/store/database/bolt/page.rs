@@ -39,6 +39,22 @@ fn put(bytes: &mut Vec<u8>, number: u64, width: usize) -> io::Result<()> {
     Ok(())
 }
 
+/// Where the last element of a node ends. `None` if its `first_page` does not describe that one.
+pub(super) fn used_bytes(first_page: &[u8]) -> io::Result<Option<usize>> {
+    let Some(last) = length(first_page, 10, 2)?.checked_sub(1) else {
+        return Ok(Some(HEADER_BYTES));
+    };
+    let at = HEADER_BYTES + last * ELEMENT_BYTES;
+    if at + ELEMENT_BYTES > first_page.len() {
+        return Ok(None);
+    }
+    // The offset of its key, and the sizes of its key and of its value.
+    let fields: &[usize] = if number(first_page, 8, 2)? == LEAF { &[4, 8, 12] } else { &[0, 4] };
+    let size: io::Result<usize> =
+        fields.iter().map(|field| length(first_page, at + field, 4)).sum();
+    Ok(Some(at + size?))
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Element {
     pub(super) key: Vec<u8>,

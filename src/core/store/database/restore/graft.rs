@@ -9,7 +9,8 @@ use std::{fs::File, io};
 
 use crate::database::{
     bolt::{Appender, Database, corrupt},
-    mvcc::{KEYS, LEASES, META, SCHEDULED_COMPACTION, record_key, revision_of},
+    chain::Chain,
+    mvcc::{KEYS, LEASES, META, SCHEDULED_COMPACTION, record_key},
 };
 
 /// The buckets that can be large, and that etcdutl does not change.
@@ -41,9 +42,9 @@ impl Database {
                 Err(io::Error::other("this version of etcdutl writes keys or leases in a restore"))
             })?;
         }
+        let last = Chain::of(&self)?.revision;
         self.take_buckets(restored, &LARGE)?;
         let mut records = self.appender(KEYS)?;
-        let last = records.last().map_or(0, |(key, _)| revision_of(key));
         let revision = last.checked_add(bump).ok_or_else(|| corrupt("its revision is too high"))?;
         let position = record_key(revision, 0, false);
         records.push(&mut self, position.clone(), Vec::new())?;

@@ -108,6 +108,22 @@ fn a_graft_keeps_the_keys_and_compacts_every_earlier_revision() {
 }
 
 #[test]
+fn a_graft_raises_the_revision_of_a_database_without_records() {
+    let file = file_with(&empty_database());
+    let skeleton = file_with(&[]);
+    open(&file).write_skeleton(skeleton.reopen().expect("a file")).expect("written");
+    assert_eq!(open(&file).graft(&open(&skeleton), 1000).ok(), Some(1001));
+}
+
+#[test]
+fn a_damaged_page_size_is_rejected_before_the_page_is_read() {
+    let mut bytes = fs::read(snapshot(&puts(0..500, 0)).path()).expect("a file");
+    bytes[4 * PAGE_BYTES + 12] = 8;
+    let file = file_with(&bytes);
+    assert_error(open(&file).verify(), "a page is larger than its elements");
+}
+
+#[test]
 fn a_zeroed_page_fails_verification_wherever_it_is() {
     let bytes = fs::read(snapshot(&puts(0..50, 0)).path()).expect("a file");
     // The first pages are the two meta pages, and the list of buckets before the replay.

@@ -26,7 +26,7 @@ pub(super) fn instructions(state: &ClusterState<'_>, copies: &Copies) -> Option<
         return None;
     }
     let trigger = mark.trigger.as_deref().map(|text| format!(", with trigger = {}", quoted(text)));
-    Some(vec![
+    let mut all = vec![
         Note(format!(
             "A restore from {} is unfinished. Its data has been verified, and the next apply \
              completes it.",
@@ -34,7 +34,15 @@ pub(super) fn instructions(state: &ClusterState<'_>, copies: &Copies) -> Option<
         )),
         Step(format!("Keep its `restore` block as it is{}.", trigger.unwrap_or_default())),
         Apply,
-    ])
+    ];
+    if !mark.is_forced_cluster() && DiskSource::parse(&mark.backup).is_none() {
+        all.push(Note(
+            "That apply reads the backup again. If it has been deleted or damaged since, set \
+             `from` to another backup, and change the `trigger` if the block has one."
+                .to_owned(),
+        ));
+    }
+    Some(all)
 }
 
 fn can_complete(state: &ClusterState<'_>, copies: &Copies, mark: &Restored) -> bool {

@@ -141,13 +141,17 @@ pub fn max_lease_ttl_s(
     point_ms: Option<i64>,
 ) -> Option<i64> {
     if let Some(unfinished) = restore_in_progress(desired, observed) {
-        let has_restored_data = |key: &NodeKey| {
-            let mark = observed.manifest(key).and_then(|manifest| manifest.restored);
-            mark.is_some_and(|mark| mark.has_completed(unfinished.trigger.as_deref()))
-                && observed.has_data(desired, key)
+        let of_restored_data = |key: &NodeKey| {
+            let mark = observed.manifest(key)?.restored?;
+            let is_restored = mark.has_completed(unfinished.trigger.as_deref());
+            (is_restored && observed.has_data(desired, key)).then_some(mark)
         };
-        // The remaining members must get the same keys as those that are done.
-        if unfinished.max_lease_ttl_s.is_some() || desired.nodes.keys().any(has_restored_data) {
+        // The remaining members must get the same keys as those that are done, or may be.
+        if let Some(mark) = desired.nodes.keys().find_map(of_restored_data) {
+            return mark.max_lease_ttl_s;
+        }
+        let is_any_unobserved = desired.nodes.keys().any(|key| observed.host(key).is_none());
+        if is_any_unobserved && unfinished.max_lease_ttl_s.is_some() {
             return unfinished.max_lease_ttl_s;
         }
     }
@@ -173,7 +177,7 @@ pub fn describe_effects(desired: &Desired, observed: &Observed, has_age: bool) -
         )
     };
     format!(
-        "{leases} The revision is raised, so watches are told that theirs is compacted. Each \
+        "{leases} The revision is raised, so open watches fail with a compaction error. Each \
          backup schedule then takes a backup."
     )
 }

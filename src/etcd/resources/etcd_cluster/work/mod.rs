@@ -262,6 +262,17 @@ impl Work for ClusterWork<'_> {
         self.hosts.retry(error)
     }
 
+    /// A restore continues from the marks and the data that its failed attempt has left.
+    fn invalidates_plan(&self, step: &Step, error: &HostError) -> bool {
+        let is_restore = matches!(
+            step,
+            Step::RestoreMembers { .. }
+                | Step::ForceNewCluster { .. }
+                | Step::SetOldDataAside { .. }
+        );
+        is_restore && self.retry(error) == Retry::Transient
+    }
+
     fn log_hint(&self, step: &Step) -> Option<String> {
         let key = step.member()?;
         Some(requests::journal(&names::unit(&self.desired.name, key), &self.hosts.target(key).host))

@@ -509,4 +509,19 @@ mod tests {
         mark(&mut facts, "1", "now", true);
         assert_eq!(max_lease_ttl_s(&restore, &facts, None), None);
     }
+
+    #[test]
+    fn a_resumed_restore_also_drops_the_leases_that_have_expired_since() {
+        let (restore, mut facts) = (configuration(Some("now")), observed(&desired(3)));
+        for node in ["1", "2", "3"] {
+            mark(&mut facts, node, "now", false);
+            let mut manifest = facts.manifest(&key(node)).expect("a manifest");
+            manifest.restored.as_mut().expect("a mark").max_lease_ttl_s = Some(700);
+            host_mut(&mut facts, node).owner.as_mut().expect("it").manifest = manifest.to_json();
+        }
+        let point_ms = Some(facts.host(&key("1")).expect("a host").now_ms - 3_600_000);
+        assert_eq!(max_lease_ttl_s(&restore, &facts, point_ms), Some(4200));
+        lose(&mut facts, "3");
+        assert_eq!(max_lease_ttl_s(&restore, &facts, point_ms), Some(700), "it may be restored");
+    }
 }
