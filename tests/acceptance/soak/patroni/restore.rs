@@ -88,13 +88,23 @@ impl Scene {
             && sql(self.primary(), "select pg_is_in_recovery()").is_ok_and(|text| text == "f")
     }
 
-    /// Stops etcd, and waits until the primary's log has these words.
-    fn stop_etcd(&self, words: &str) -> Outcome {
+    fn stop_etcd(&self) -> Outcome {
         for host in &self.site.hosts()[..3] {
             run(host, "systemctl stop --no-block 'etcd-demo-?.service'")?;
         }
-        let search = format!("journalctl -u patroni | grep -F '{words}'");
-        wait(self.primary(), words, || run(self.primary(), &search).is_ok())
+        Ok(())
+    }
+
+    fn await_failsafe(&self) -> Outcome {
+        wait(self.primary(), "it uses failsafe mode", || {
+            journal(self.primary()).contains("failsafe")
+        })
+    }
+
+    fn await_demotion(&self) -> Outcome {
+        wait(self.primary(), "the primary is demoted", || {
+            sql(self.primary(), "select pg_is_in_recovery()").is_ok_and(|text| text == "t")
+        })
     }
 
     fn restore(&self) -> Outcome {
@@ -132,7 +142,8 @@ impl Scene {
 #[test]
 fn with_failsafe_mode_the_primary_needs_no_steps() -> Outcome {
     let scene = Scene::without_rbac("failsafe", "-s failsafe_mode=true")?;
-    scene.stop_etcd("failsafe")?;
+    scene.stop_etcd()?;
+    scene.await_failsafe()?;
     scene.restore()?;
     scene.finish(true)
 }
@@ -140,7 +151,8 @@ fn with_failsafe_mode_the_primary_needs_no_steps() -> Outcome {
 #[test]
 fn with_failsafe_and_synchronous_mode_the_primary_needs_no_steps() -> Outcome {
     let scene = Scene::without_rbac("synchronous", "-s synchronous_mode=true")?;
-    scene.stop_etcd("failsafe")?;
+    scene.stop_etcd()?;
+    scene.await_failsafe()?;
     scene.restore()?;
     scene.finish(true)
 }
@@ -148,7 +160,8 @@ fn with_failsafe_and_synchronous_mode_the_primary_needs_no_steps() -> Outcome {
 #[test]
 fn without_failsafe_mode_the_demoted_primary_returns_by_the_guide() -> Outcome {
     let scene = Scene::without_rbac("demoted", "-s failsafe_mode=false")?;
-    scene.stop_etcd("demoted self")?;
+    scene.stop_etcd()?;
+    scene.await_demotion()?;
     scene.restore_by_the_guide()?;
     scene.finish(false)
 }
@@ -156,7 +169,8 @@ fn without_failsafe_mode_the_demoted_primary_returns_by_the_guide() -> Outcome {
 #[test]
 fn in_synchronous_mode_the_demoted_primary_returns_by_the_guide() -> Outcome {
     let scene = Scene::without_rbac("both", "-s failsafe_mode=false -s synchronous_mode=true")?;
-    scene.stop_etcd("demoted self")?;
+    scene.stop_etcd()?;
+    scene.await_demotion()?;
     scene.restore_by_the_guide()?;
     scene.finish(false)
 }
@@ -165,7 +179,8 @@ fn in_synchronous_mode_the_demoted_primary_returns_by_the_guide() -> Outcome {
 fn with_rbac_the_primary_logs_in_again_by_the_guide() -> Outcome {
     let scene = Scene::new(with_rbac("rbac-restore", "3.7.3")?, "-s failsafe_mode=true")?;
     scene.site.plan()?.expect_output("Clients with the password of patroni must log in again");
-    scene.stop_etcd("failsafe")?;
+    scene.stop_etcd()?;
+    scene.await_failsafe()?;
     scene.restore()?;
     let restart = demo_code(GUIDE, "### Restore the cluster", "shell")?.pop().ok_or("a command")?;
     for host in [scene.primary(), scene.replica()] {
