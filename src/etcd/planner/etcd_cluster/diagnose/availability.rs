@@ -47,6 +47,14 @@ pub(super) fn of_cluster(state: &ClusterState<'_>) -> Option<Problem> {
                 "there is no quorum, and no host records one",
             )
         }
+        Unavailable::QuorumLost if state.unfinished_restore().is_some() => {
+            Problem::new(ProblemKind::QuorumLost, "there is no quorum, and a restore is unfinished")
+                .summary(format!("Cluster {} has an unfinished restore", state.desired.name))
+                .detail(
+                    "An apply was interrupted during a restore, and the cluster rejects writes.",
+                )
+                .action(Action::RecoverQuorum)
+        }
         Unavailable::QuorumLost if state.has_lost_all_data() => {
             let text = "quorum is lost, and no member has data: restore a backup in place";
             Problem::new(ProblemKind::DataLost, text)

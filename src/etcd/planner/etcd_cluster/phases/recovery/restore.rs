@@ -159,7 +159,8 @@ mod tests {
         backup::{self, REVISION_BUMP as BUMP},
         etcd_cluster::{
             change::{Desired, nodes::former_members},
-            fixture::{desired, etcd_mut, host_mut, key, lose, observed, stop, unlist},
+            diagnose::diagnose,
+            fixture::{desired, etcd_mut, host_mut, key, lose, lose_data, observed, stop, unlist},
             phases::plan::plan,
             plan::Plan,
             preflight::backup::{check_backup, check_on_version_path, scope},
@@ -301,6 +302,18 @@ mod tests {
         assert!(!plan(&desired, &facts).blocked.is_empty());
         let desired = desired.clone().with_previous(&desired);
         assert_eq!(plan(&desired, &facts), Plan::default());
+    }
+
+    #[test]
+    fn an_unfinished_restore_is_not_reported_as_lost_data() {
+        let (configured, mut facts) = (configuration(Some("now")), observed(&desired(3)));
+        for node in ["1", "2", "3"] {
+            mark(&mut facts, node, "now", false);
+            lose_data(&configured, &mut facts, node);
+        }
+        let problems = format!("{:?}", diagnose(&ClusterState::new(&configured, &facts)).problems);
+        assert!(problems.contains("a restore is unfinished"), "{problems}");
+        assert!(!problems.contains("no member has data"), "{problems}");
     }
 
     #[test]

@@ -27,7 +27,9 @@ pub(crate) fn check_change(view: &View, _: &ClusterState<'_>, diagnostics: &mut 
         return;
     };
     let known = ClusterState::new(before, &view.known);
-    if !known.is_unavailable() {
+    // An unfinished restore has already made its choice, and has moved other copies aside.
+    let is_resumed = known.unfinished_restore().is_some_and(|mark| mark.trigger == restore.trigger);
+    if !known.is_unavailable() || is_resumed {
         return;
     }
     let advice = Advice::of(&known, &[]);

@@ -35,9 +35,7 @@ impl ClusterWork<'_> {
         self.control_all(&[key], Verb::Stop).await?;
         let moved_to = self.replace_data(key, true, &mark).await?;
         self.ensure(key, vec![cluster::kept_rules(self.desired, key, None)]).await?;
-        if let Some(prepared) = &prepared {
-            self.report(prepared, &moved_to);
-        }
+        self.report(&mark, prepared.as_ref(), Some(&moved_to));
         self.restart(key, false).await?;
         self.await_healthy(std::slice::from_ref(key)).await?;
         self.record_restore(key, &mark, true).await?;

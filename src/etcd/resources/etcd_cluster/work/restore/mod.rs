@@ -103,7 +103,8 @@ impl ClusterWork<'_> {
         };
         let moved_to = try_join_all(nodes.iter().map(replace).collect::<Vec<_>>()).await?;
         lock_ignoring_poison(&self.restore).unverified = nodes.iter().cloned().collect();
-        self.report(&prepared, &moved_to.concat());
+        let previous = is_in_place.then(|| moved_to.concat());
+        self.report(&mark, Some(&prepared), previous.as_deref());
         Ok(Ensure::Updated)
     }
 
@@ -249,22 +250,29 @@ impl ClusterWork<'_> {
         error
     }
 
-    /// Reports what the restore has dropped, and where the previous data is.
-    fn report(&self, prepared: &Prepared, moved_to: &[String]) {
-        let PrepareDatabaseResponse { dropped_leases, dropped_keys, .. } = prepared.database;
-        let mut detail = format!(
-            "Leases that were dropped because they could have expired: {dropped_leases}. Keys that \
-             were attached to them: {dropped_keys}."
-        );
-        if !moved_to.is_empty() {
-            detail +=
-                "\n\nThe previous data was moved aside. Delete it when you no longer need it:";
-            detail.extend(moved_to.iter().flat_map(|line| ["\n  ", line]));
+    /// Reports what the restore has dropped, and where the `previous` data is. An interrupted
+    /// attempt may have prepared the database, or moved that data.
+    fn report(&self, mark: &Restored, prepared: Option<&Prepared>, previous: Option<&[String]>) {
+        let mut detail = match prepared.map(|prepared| &prepared.database) {
+            Some(PrepareDatabaseResponse { dropped_leases, dropped_keys, .. }) => format!(
+                "Leases that were dropped because they could have expired: {dropped_leases}. Keys \
+                 that were attached to them: {dropped_keys}."
+            ),
+            None => {
+                "The interrupted attempt has dropped the leases that could have expired.".into()
+            }
+        };
+        if let Some(lines) = previous {
+            detail += if lines.is_empty() {
+                "\n\nAny previous data is in the directory `deleted`, beside or inside the data \
+                 directory. Delete it when you no longer need it."
+            } else {
+                "\n\nThe previous data was moved aside. Delete it when you no longer need it:"
+            };
+            detail.extend(lines.iter().flat_map(|line| ["\n  ", line]));
         }
-        let summary = format!(
-            "The data of cluster {} was restored from {}",
-            self.desired.name, prepared.name
-        );
+        let summary =
+            format!("The data of cluster {} was restored from {}", self.desired.name, mark.backup);
         lock_ignoring_poison(self.job.warnings).push(Diagnostic::warning(summary, detail));
     }
 
