@@ -100,7 +100,7 @@ fn mistakes_and_advice_lose_no_data() {
 #[test]
 fn doctor_leads_out_of_a_killed_recovery() {
     let events = Event::InterruptRecovery..;
-    check(Script::generate_kills, &[7, 121], events, "kill-coverage.tsv");
+    check(Script::generate_kills, &[7, 21, 146], events, "kill-coverage.tsv");
 }
 
 #[test]
