@@ -39,8 +39,8 @@ pub(super) async fn query(
         return;
     }
     if !is_new && !is_restore_pending(&ClusterState::new(&view.desired, &view.observed)) {
-        let detail = "The hosts have already restored the data with this trigger. If that apply was \
-                      interrupted, this one takes its remaining steps.";
+        let detail = "The hosts have already restored the data with this trigger. If that apply \
+                      was interrupted, this one takes its remaining steps.";
         let hint = "To restore again, set a trigger that has not been used.";
         diagnostics.push(
             Diagnostic::warning(format!("Cluster {name} will not be restored again"), detail)
