@@ -100,6 +100,10 @@ fn the_chain_survives_lost_hosts_and_restores_on_new_ones() -> Outcome {
     site.write("schedule.tf", &lines.collect::<Vec<_>>().join("\n"))?;
     site.write("main.tf", &scene.main)?;
     site.apply()?.expect_ok();
+    // The snapshots are counted below, whatever the time of day is.
+    for host in &site.hosts()[..3] {
+        host.root_text(&["systemctl", "stop", "etcd-backup-demo.timer"])?;
+    }
     let (second, third) = (site.member(2), &site.hosts()[2]);
     second.etcdctl(&["put", "color", "green"])?;
     scene.point(1)?;
@@ -208,7 +212,7 @@ fn a_forced_new_cluster_and_a_rolled_back_disk_start_new_timelines() -> Outcome 
     site.apply()?.expect_ok();
     let put = |color: &str| member.etcdctl(&["put", "color", color]).map(drop);
 
-    // The survivor misses revision 2, and then reuses it under the same cluster ID.
+    // The survivor misses revision 2, and then continues at a higher one.
     member.host.root_text(&["systemctl", "stop", "etcd-demo-1"])?;
     until("the others accept writes", || site.member(2).etcdctl(&["get", "color"]).is_ok())?;
     site.member(2).etcdctl(&["put", "color", "lost"])?;
@@ -226,12 +230,13 @@ fn a_forced_new_cluster_and_a_rolled_back_disk_start_new_timelines() -> Outcome 
     site.apply()?.expect_ok();
     put("green")?;
     put("red")?;
-    scene.point(1)?;
+    let red = scene.point(1)?.revision;
+    assert!(red > 1_000_000_000, "{red}");
     let windows = scene.windows()?;
     assert_eq!(windows.last().ok_or("a window")?["to_revision"], 2, "{windows:#?}");
-    assert_eq!(windows[0]["to_revision"], 3, "{windows:#?}");
+    assert_eq!(windows[0]["to_revision"], red, "{windows:#?}");
 
-    // All disks go back to revision 3, with the same members.
+    // All disks go back to that revision, with the same members.
     let on_all = |commands: &str| -> Outcome {
         for (number, host) in (1..).zip(site.hosts()) {
             host.root_text(&["systemctl", "stop", &format!("etcd-demo-{number}")])?;
@@ -248,14 +253,14 @@ fn a_forced_new_cluster_and_a_rolled_back_disk_start_new_timelines() -> Outcome 
     on_all("cp -a member /root/member")?;
     put("undone")?;
     put("undone")?;
-    assert_eq!(scene.point(1)?.revision, 5);
+    assert_eq!(scene.point(1)?.revision, red + 2);
     on_all("rm -r member; cp -a /root/member member")?;
     scene.point(1)?;
     for color in ["blue", "black", "white"] {
         put(color)?;
     }
     scene.point(1)?;
-    scene.restore("both", "to_revision = 4")?;
+    scene.restore("both", &format!("to_revision = {}", red + 1))?;
     site.plan()?.expect_output("The revision exists in several histories");
     scene.restore("latest", "")?;
     site.apply()?.expect_ok();
@@ -263,7 +268,7 @@ fn a_forced_new_cluster_and_a_rolled_back_disk_start_new_timelines() -> Outcome 
         serde_json::from_str(&member.etcdctl(&["get", "color", "--write-out=json"])?)?;
     assert_eq!(
         (&color["kvs"][0]["mod_revision"], &color["kvs"][0]["version"]),
-        (&6.into(), &5.into())
+        (&(red + 3).into(), &5.into())
     );
     scene.site.down()
 }
