@@ -14,10 +14,9 @@ const OTHERWISE: &str = "Otherwise, recover from";
 
 /// The quoted values of an argument of the first printed block.
 fn values<'a>(text: &'a str, name: &str) -> Option<Vec<&'a str>> {
-    let value = text.match_indices(name).find_map(|(at, _)| {
-        let line = text[at + name.len()..].lines().next()?;
-        line.trim_start().strip_prefix("= ")
-    })?;
+    let value = text
+        .lines()
+        .find_map(|line| line.trim_start().strip_prefix(name)?.trim_start().strip_prefix("= "))?;
     Some(value.split('"').skip(1).step_by(2).collect())
 }
 
