@@ -59,4 +59,17 @@ impl ClusterWork<'_> {
         .await?;
         Ok(rules.unwrap_or_default())
     }
+
+    /// Removes the users and roles that an interrupted restore has left beside its restored data. A
+    /// later restore would otherwise take them for the current ones.
+    pub(in super::super) async fn remove_kept_rules(
+        &self,
+        nodes: &[NodeKey],
+    ) -> Result<(), HostError> {
+        if self.desired.restore.is_none() {
+            return Ok(());
+        }
+        let remove = |key| self.ensure(key, vec![kept_rules(self.desired, key, None)]);
+        try_join_all(nodes.iter().map(remove)).await.map(drop)
+    }
 }
