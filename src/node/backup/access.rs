@@ -43,9 +43,11 @@ pub(crate) fn read_rules(
     root: &Root,
     request: &ReadRulesRequest,
 ) -> Result<ReadRulesResponse, Failed> {
-    let saved = input::read(root.checked_path(&request.saved_path)?, MAX_SAVED_BYTES).ok();
-    let mut rules =
-        Vec::from_iter(saved.and_then(|text| Rules::parse(str::from_utf8(&text).ok()?)));
+    let mut rules = Vec::new();
+    if !request.saved_path.is_empty() {
+        let saved = input::read(root.checked_path(&request.saved_path)?, MAX_SAVED_BYTES).ok();
+        rules.extend(saved.and_then(|text| Rules::parse(str::from_utf8(&text).ok()?)));
+    }
     if !request.data_path.is_empty() {
         // Missing or corrupt data may be the reason for the restore.
         rules.extend(read_member_rules(&root.checked_path(&request.data_path)?));

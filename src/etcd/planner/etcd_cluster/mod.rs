@@ -30,8 +30,8 @@ pub use apply::final_snapshot::{earlier_final_snapshot, needs_new_final_snapshot
 pub use apply::notes::{Note, Notes};
 pub use apply::records::updated_records;
 pub use apply::restore::{
-    NodeRestore, Previous, directories_with_rules, diverged_members, nodes_to_back_up,
-    restored_rules,
+    NodeRestore, Previous, directories_with_rules, diverged_members, kept_rules_in_use,
+    nodes_to_back_up, restored_rules,
 };
 pub use apply::rollout::Rollout;
 pub use apply::route::{Handover, Route};

@@ -50,7 +50,7 @@ pub(crate) fn restored(cluster: &Name, key: &NodeKey) -> String {
 }
 
 /// The path of the users and roles that a restore keeps.
-pub fn restored_rules(cluster: &Name, key: &NodeKey) -> String {
+pub(crate) fn restored_rules(cluster: &Name, key: &NodeKey) -> String {
     format!("{HOME}/restore-{}.rules", member(cluster, key))
 }
 

@@ -6,7 +6,7 @@ use planner::{
     backup::{RestoreConfig, access::Rules},
     etcd_cluster::{
         ClusterState, Config, DiskSource, RestoredAccess, View, backup_in_progress,
-        describe_effects, is_restore_pending, lineage, names, next_incarnation, plan_disk_restore,
+        describe_effects, is_restore_pending, lineage, next_incarnation, plan_disk_restore,
         scope_of,
     },
     lifecycle::check::Stage,
@@ -234,7 +234,7 @@ async fn current_rules(hosts: &Hosts, view: &View, diagnostics: &mut Diagnostics
     let key = desired.nodes.keys().find(|key| view.observed.is_healthy(key))?;
     let request = ReadRulesRequest {
         data_path: view.observed.located(desired, key).paths(key).data,
-        saved_path: names::restored_rules(&desired.name, key),
+        saved_path: String::new(),
     };
     let read = hosts.call(key, "ReadRules", rpc!(read_rules, request));
     match read.await {

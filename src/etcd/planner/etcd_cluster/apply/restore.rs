@@ -5,11 +5,15 @@ use model::Diagnostic;
 
 use crate::{
     etcd_cluster::{
-        change::Desired, copies::of_same_history, render::running::running_config,
-        spec::restore::Restore, state::cluster::ClusterState,
+        change::Desired,
+        copies::of_same_history,
+        names,
+        render::{restoration::backup_in_progress, running::running_config},
+        spec::restore::Restore,
+        state::cluster::ClusterState,
     },
     name::NodeKey,
-    observation::facts::UnitFact,
+    observation::{facts::UnitFact, observed::Observed},
 };
 
 /// What a host has in the place of the restored data.
@@ -65,6 +69,16 @@ pub fn directories_with_rules(state: &ClusterState<'_>) -> Vec<(NodeKey, String)
         }
     }
     found
+}
+
+/// The file in which an unfinished restore keeps its users and roles on a host. An interruption can
+/// leave it beside a completed restore, where it would return access that has since been withdrawn.
+pub fn kept_rules_in_use(desired: &Desired, observed: &Observed, key: &NodeKey) -> Option<String> {
+    let is_complete = observed.manifest(key).is_some_and(|manifest| {
+        manifest.bootstrapped && manifest.restored.is_none_or(|mark| mark.is_done)
+    });
+    let is_resumed = backup_in_progress(desired, observed).is_some();
+    (is_resumed || !is_complete).then(|| names::restored_rules(&desired.name, key))
 }
 
 /// The nodes whose schedules back up the cluster at the end of an apply that has restored it. The

@@ -328,7 +328,6 @@ impl ClusterWork<'_> {
                 if are_restored {
                     self.start_restored(nodes).await?;
                 } else {
-                    self.remove_kept_rules(nodes).await?;
                     self.start_all(nodes).await?;
                 }
                 let sending =

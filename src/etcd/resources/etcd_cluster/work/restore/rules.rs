@@ -5,7 +5,8 @@ use host::{proto::ReadRulesRequest, rpc};
 use planner::{
     backup::access::Rules,
     etcd_cluster::{
-        ClusterState, backup_in_progress, directories_with_rules, kept_rules, names, restored_rules,
+        ClusterState, backup_in_progress, directories_with_rules, kept_rules, kept_rules_in_use,
+        restored_rules,
     },
     name::NodeKey,
 };
@@ -23,8 +24,8 @@ impl ClusterWork<'_> {
         nodes: &[NodeKey],
         source: &Source,
     ) -> Result<String, HostError> {
-        let is_resumed =
-            backup_in_progress(self.desired, &lock_ignoring_poison(&self.last_observed)).is_some();
+        let observed = lock_ignoring_poison(&self.last_observed).clone();
+        let is_resumed = backup_in_progress(self.desired, &observed).is_some();
         let mut sources: Vec<(NodeKey, String)> = Vec::new();
         if !is_resumed && self.desired.keeps_rules() {
             let at_start = ClusterState::new(self.desired, &self.job.view.observed);
@@ -38,7 +39,7 @@ impl ClusterWork<'_> {
         let reads = sources.iter().map(|(key, data_path)| {
             let request = ReadRulesRequest {
                 data_path: data_path.clone(),
-                saved_path: names::restored_rules(&self.desired.name, key),
+                saved_path: kept_rules_in_use(self.desired, &observed, key).unwrap_or_default(),
             };
             self.hosts.call(key, "ReadRules", rpc!(read_rules, request))
         });
@@ -58,18 +59,5 @@ impl ClusterWork<'_> {
         )
         .await?;
         Ok(rules.unwrap_or_default())
-    }
-
-    /// Removes the users and roles that an interrupted restore has left beside its restored data. A
-    /// later restore would otherwise take them for the current ones.
-    pub(in super::super) async fn remove_kept_rules(
-        &self,
-        nodes: &[NodeKey],
-    ) -> Result<(), HostError> {
-        if self.desired.restore.is_none() {
-            return Ok(());
-        }
-        let remove = |key| self.ensure(key, vec![kept_rules(self.desired, key, None)]);
-        try_join_all(nodes.iter().map(remove)).await.map(drop)
     }
 }
