@@ -290,7 +290,7 @@ impl Run {
     }
 
     /// Does what an error suggests. Returns false if it suggests nothing that could help.
-    async fn follow_hint(&mut self, error: &str) -> Result<bool, Finding> {
+    pub(super) async fn follow_hint(&mut self, error: &str) -> Result<bool, Finding> {
         let (configuration, address) =
             (self.configuration(), error.split(':').next().unwrap_or_default());
         let is_outdated = error.contains("Remove this resource from the state, and import");

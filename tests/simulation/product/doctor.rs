@@ -58,6 +58,9 @@ impl Run {
                 advice = self.cli.doctor(&self.user.state, Some("/dev/null")).await;
             }
             self.world().log(format!("doctor: {advice}"));
+            if advice.contains("import it with the ID") {
+                self.follow_hint(&format!("{CLUSTER}: {advice}")).await?;
+            }
             self.follow_advice(&advice)?;
             self.world().calls_until_kill = calls;
             let outcome = Box::pin(self.apply(None)).await?;

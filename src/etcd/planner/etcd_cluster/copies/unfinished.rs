@@ -10,13 +10,23 @@ use super::{
 use crate::{
     etcd_cluster::{
         spec::restore::{DiskSource, Restored},
-        state::{cluster::ClusterState, lineage::has_unfinished_recovery},
+        state::{
+            cluster::ClusterState,
+            lineage::{has_unfinished_recovery, import_hint, recovery_on_other_hosts},
+        },
     },
     name::NodeKey,
 };
 
 /// `None` if no restore is unfinished, or if it cannot be completed.
 pub(super) fn instructions(state: &ClusterState<'_>, copies: &Copies) -> Option<Vec<Instruction>> {
+    if let Some(recovery) = recovery_on_other_hosts(state).filter(|found| found.bootstrapped) {
+        return Some(vec![
+            Note("The cluster has been recovered, but the state lacks that recovery.".to_owned()),
+            Step(import_hint(&state.desired.name, &recovery.hosts())),
+            Apply,
+        ]);
+    }
     let of_recovery = |key: &NodeKey| {
         let is_recovering = has_unfinished_recovery(state.host(key)?, state.desired.identity());
         state.manifest(key).filter(|_| is_recovering)?.restored
@@ -62,5 +72,8 @@ fn can_complete(state: &ClusterState<'_>, copies: &Copies, mark: &Restored) -> b
             .is_some_and(|own| find_database(state.desired, &source, own).is_ok()),
         _ => true,
     };
-    has_source && Quorum::of(state.desired.nodes.len()).is_met_by(state.hosts().count())
+    // Hosts that the state lacks are not observed.
+    let has_hosts = recovery_on_other_hosts(state).is_some()
+        || Quorum::of(state.desired.nodes.len()).is_met_by(state.hosts().count());
+    has_source && has_hosts
 }

@@ -11,6 +11,7 @@ use crate::{
             cluster::ClusterState,
             inputs::membership::label,
             interrupted_join::as_interrupted_join,
+            lineage::{import_hint, recovery_on_other_hosts},
             old_cluster,
             status::{Unavailable, unavailable, why_not_healthy},
         },
@@ -177,6 +178,12 @@ pub(super) fn unhealthy_old_members(state: &ClusterState<'_>) -> Vec<Problem> {
 
 /// Entries of the member list that belong to no node.
 pub(super) fn unmanaged_members(state: &ClusterState<'_>) -> Vec<Problem> {
+    if let Some(recovery) = recovery_on_other_hosts(state).filter(|found| found.bootstrapped) {
+        let hosts = recovery.hosts();
+        let text = format!("the state lacks the cluster's recovery on {}", hosts.join(", "));
+        let hint = import_hint(&state.desired.name, &hosts);
+        return vec![Problem::new(ProblemKind::UnmanagedMember, text).hint(hint)];
+    }
     state.unknown_members().into_iter().map(|member| unmanaged_member(state, member)).collect()
 }
 

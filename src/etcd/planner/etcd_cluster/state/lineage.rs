@@ -8,6 +8,7 @@ use crate::{
         change::{Desired, Predecessor},
         state::{cluster::ClusterState, inputs::manifest::Manifest},
     },
+    name::Name,
     observation::{facts::HostFacts, observed::Observed},
 };
 
@@ -40,6 +41,22 @@ fn later_manifests(desired: &Desired, observed: &Observed) -> Vec<Manifest> {
 /// The manifest of the latest recovery that has reached quorum, if the state lacks it.
 pub fn unsaved_recovery(desired: &Desired, observed: &Observed) -> Option<Manifest> {
     later_manifests(desired, observed).into_iter().rfind(|manifest| manifest.bootstrapped)
+}
+
+/// The manifest of a restore that has reused a host of the state, together with hosts that the
+/// state lacks. The state then shows only a part of the cluster.
+pub(crate) fn recovery_on_other_hosts(state: &ClusterState<'_>) -> Option<Manifest> {
+    let is_in_state = |host: &&str| state.desired.nodes.values().any(|node| node.host == *host);
+    later_manifests(state.desired, &state.observed).pop().filter(|manifest| {
+        manifest.restored.as_ref().is_some_and(|mark| !mark.is_forced_cluster())
+            && !manifest.hosts().iter().all(is_in_state)
+    })
+}
+
+/// How a state gets a recovery on `hosts` that has reached quorum.
+pub(crate) fn import_hint(name: &Name, hosts: &[&str]) -> String {
+    let hosts = hosts.join(",");
+    format!("Remove this resource from the state, and import it with the ID {name}@{hosts}.")
 }
 
 /// The current incarnation, according to the state and its hosts.

@@ -21,8 +21,11 @@ impl Registration {
         let has_same_nodes_and_trigger = before.is_some_and(|before| {
             before.nodes == desired.nodes && before.renew_trigger == desired.renew_trigger
         });
+        // A state that has imported an interrupted recovery already has its new hosts.
+        let may_end_recovery =
+            desired.restore.is_some() || before.is_some_and(|before| before.restore.is_some());
         match *former == desired.issuer {
-            true if has_same_nodes_and_trigger => Self::Current,
+            true if has_same_nodes_and_trigger && !may_end_recovery => Self::Current,
             false if desired.change.former_issuer.is_some() => Self::LeaveFormerCa,
             _ => Self::Reregister,
         }

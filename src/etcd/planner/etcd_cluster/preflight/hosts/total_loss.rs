@@ -10,7 +10,7 @@ use crate::{
         change::Desired,
         copies::Advice,
         spec::config::Config,
-        state::{cluster::ClusterState, inputs::manifest::Manifest},
+        state::{cluster::ClusterState, inputs::manifest::Manifest, lineage::import_hint},
     },
     lifecycle::on_hosts::{OnHosts as _, OnHostsExt as _, refuse_survivors, survivors},
     observation::observed::Observed,
@@ -45,11 +45,10 @@ pub(crate) fn refuses_unsaved_recovery(
         restore.is_some_and(|restore| before.nodes.keys().all(|key| restore.is_lost(key)));
     let hosts: Vec<&str> = desired.nodes.values().map(|node| node.host.as_str()).collect();
     let has_recovered = |manifest: Manifest| {
-        let listed = manifest.nodes.iter().map(|(_, host, ..)| host.as_str());
         manifest.id == before.id
             && manifest.bootstrapped
             && manifest.restored.is_some()
-            && listed.eq(hosts.iter().copied())
+            && manifest.hosts() == hosts
     };
     let is_unsaved = loses_all
         && !is_restore_block_stale(before, desired)
@@ -64,10 +63,7 @@ pub(crate) fn refuses_unsaved_recovery(
                 "An apply was interrupted after the restore, or its state was not saved. Nothing \
                  was changed.",
             )
-            .hint(format!(
-                "Remove this resource from the state, and import it with the ID {name}@{}.",
-                hosts.join(",")
-            ));
+            .hint(import_hint(name, &hosts));
     }
     is_unsaved
 }

@@ -173,6 +173,11 @@ impl Manifest {
         }
     }
 
+    /// The hosts of all nodes.
+    pub(crate) fn hosts(&self) -> Vec<&str> {
+        self.nodes.iter().map(|(_, host, ..)| host.as_str()).collect()
+    }
+
     /// Ports that the cluster has claimed on this host.
     pub(crate) fn ports(&self) -> Vec<u16> {
         let always = [self.client_port, self.peer_port];
