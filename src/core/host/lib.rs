@@ -55,7 +55,7 @@ pub use first_use::FirstUse;
 pub use helper::{Architecture, Error as HelperError, Helper, HelperSource};
 pub use host_key::{HostKey, ParseHostKeyError};
 pub use known_hosts::{Place, ReadError};
-pub use node::{Client, Node, Operator, failure};
+pub use node::{Client, Node, Operator, failure, is_lost};
 pub use node_error::{NodeError, NodeErrorKind};
 pub use pipe::Ending;
 pub use pool::Pool;

@@ -421,9 +421,9 @@ fn now_ms() -> u64 {
     u64::try_from(now.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Statuses that tonic generates for a broken transport have a source error; those of the helper do
-/// not.
-fn is_lost(status: &Status) -> bool {
+/// Whether the connection has failed. Statuses that tonic generates for a broken transport have a
+/// source error; those of the helper do not.
+pub fn is_lost(status: &Status) -> bool {
     status.source().is_some()
         || (status.code() == Code::Unknown && status.message().contains("h2 protocol error"))
 }

@@ -319,8 +319,13 @@ impl Backup {
                     ..ReadSnapshotRequest::default()
                 };
                 let response = node.client().read_snapshot(request).await;
-                let stream =
-                    response.map_err(|status| unreadable(Path::new(path), &failure(&status)))?;
+                let stream = response.map_err(|status| {
+                    let mut error = unreadable(Path::new(path), &failure(&status));
+                    if host::is_lost(&status) {
+                        error.kind = store::ErrorKind::Unreachable;
+                    }
+                    error
+                })?;
                 let (sender, pieces) = mpsc::channel(4);
                 tokio::spawn(forward_chunks(stream.into_inner(), sender));
                 Ok(pieces)

@@ -64,6 +64,10 @@ impl ClusterWork<'_> {
             if !backup.is_on_disk() {
                 return error.into();
             }
+            if error.kind == store::ErrorKind::Unreachable {
+                // The next attempt connects again, and waits for the host only for a limited time.
+                return HostError::NotYet(error.to_string());
+            }
             let hint = "No data was replaced. Run `terraform-provider-etcd doctor`, which prints \
                         the steps for another copy if this one is damaged.";
             HostError::refused(error.to_string(), hint)
