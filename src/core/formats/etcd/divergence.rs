@@ -10,10 +10,12 @@
 //! entry raises the revision by at most one, so a member that is further behind another than the
 //! entries between them explain has other data. A member that merely lags is never that far behind.
 
+use serde::{Deserialize, Serialize};
+
 use crate::etcd::quorum::Quorum;
 
 /// A revision, and the range of the raft log in which the member had it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Position {
     pub revision: i64,
     pub first_index: u64,

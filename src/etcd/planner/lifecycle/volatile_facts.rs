@@ -78,6 +78,7 @@ fn without_volatile_values(host: &HostFacts) -> HostFacts {
         etcd.leader_id = etcd.leader_id.min(1);
         etcd.database_size_bytes = 0;
         etcd.database_used_bytes = 0;
+        etcd.position = None;
     }
     host
 }

@@ -95,9 +95,13 @@ kinds! {
         "etcd has raised another alarm",
         "Run `etcd-node etcdctl CLUSTER -- alarm list` on a member's host.",
         NoRule("No supported version has one.");
+    Outvoted(Critical, Drift):
+        "A member's data differs from that of a quorum",
+        "Apply, which rebuilds that member from the others.",
+        Rules(&["EtcdBackupNeedsAttention"]);
     Divergence(Critical, Problems):
-        "A member's data has diverged",
-        "Rebuild that member from the others.",
+        "The members' data has diverged, and no apply can repair it",
+        "Delete no data, and bring all members back, so that a quorum can agree.",
         Rules(&["EtcdBackupNeedsAttention"]);
     PortTaken(Critical, Drift):
         "Another service listens on a member's port",

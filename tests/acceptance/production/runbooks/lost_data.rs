@@ -51,7 +51,7 @@ mod soak {
     }
 
     #[test]
-    fn a_diverged_member_is_rebuilt_with_the_printed_command() -> Outcome {
+    fn an_apply_rebuilds_a_diverged_member() -> Outcome {
         let operator = Operator::start("diverged", 0)?;
         let file = operator.host(3).root_directory().join("srv/etcd/etcd-k8s-3/member/snap/db");
         operator.on(3, "systemctl stop etcd-k8s-3")?;
@@ -71,9 +71,10 @@ mod soak {
         assert!(operator.etcdctl(3, "get /app/color")?.ends_with("green"));
 
         let plan = operator.site().plan()?;
-        operator.on(3, hint(&plan, "systemctl stop"))?;
+        assert!(plan.text.contains("of node 3, whose data is corrupt"), "{plan}");
         operator.apply()?;
-        assert!(operator.on(3, hint(&plan, "systemctl stop")).is_err());
+        assert!(operator.etcdctl(3, "get /app/color")?.ends_with("blue"));
+        operator.on(3, "ls /srv/etcd/deleted/*/member/snap/db")?;
         operator.expect_working("blue")?;
         operator.finish()
     }

@@ -1,14 +1,11 @@
 //! Problems of the members' data.
 
-use formats::etcd::{
-    alarm::Alarm,
-    divergence::{Position, Verdict},
-};
+use formats::etcd::{alarm::Alarm, divergence::Verdict};
 
 use crate::{
     etcd_cluster::state::{
         cluster::ClusterState,
-        inputs::manifest::discard_command,
+        corruption,
         quota::{is_nearly_full, mebibytes},
         status::{alarm_source, raised},
     },
@@ -38,33 +35,27 @@ pub(super) fn alarms(state: &ClusterState<'_>) -> Vec<Problem> {
     raised(state).into_iter().map(problem).collect()
 }
 
-/// An apply discards a member's data only after etcd's own alarm, so this is not drift.
+/// A divergence that no apply can repair yet. Any other is drift.
 pub(super) fn divergence(state: &ClusterState<'_>, key: &NodeKey) -> Option<Problem> {
-    let member = state.member(key).filter(|etcd| !etcd.has_alarm(&Alarm::Corrupt))?;
-    let peers = state.statuses().filter(|etcd| etcd.cluster_id == member.cluster_id);
-    let all: Vec<Position> = peers.filter_map(|etcd| etcd.position).collect();
-    let voters = member.members.iter().filter(|entry| !entry.is_learner).count();
-    let desired = state.desired;
-    let own = member.position?;
-    let (others, hint) = match own.verdict(&all, voters) {
+    let is_drift = corruption::verdict(state).is_some_and(|verdict| verdict.drift(key).is_some());
+    if is_drift || state.member(key)?.has_alarm(&Alarm::Corrupt) {
+        return None;
+    }
+    let (others, hint) = match corruption::divergence(state, key)? {
         Verdict::Consistent => return None,
         Verdict::Behind => (
             "another member",
             "No majority shows which data is right. Delete none of it, and check again when all \
-             members respond."
-                .to_owned(),
+             members respond.",
         ),
         Verdict::Outvoted => (
             "the majority",
-            format!(
-                "Run this as root on {}, then apply. The member rejoins with the data of the \
-                 others:\n  {}",
-                desired.nodes[key].host,
-                discard_command(&desired.name, key, &state.located(key).disks, state.host(key))
-            ),
+            "An apply rebuilds it once this provider runs all members of the cluster.",
         ),
     };
-    let text = format!("the data of {} has diverged from that of {others}", desired.label(key));
+    let label = state.desired.label(key);
+    let text = format!("the data of {label} has diverged from that of {others}");
+    let all = corruption::positions(state, key);
     let revisions: Vec<String> = all.iter().map(|one| one.revision.to_string()).collect();
     Some(Problem::new(ProblemKind::Divergence, text).hint(hint).detail(format!(
         "The members have the revisions {}, which their raft indexes do not explain. Clients of \

@@ -209,8 +209,8 @@ fn all_views_report_a_full_disk_a_drop_in_and_a_divergence() {
         unit.drop_ins = vec!["/a.service.d/a.conf".to_owned()];
         unit.deleted_drop_ins.clone_from(&unit.drop_ins);
     });
-    expect_in_every_view("node 3 (10.0.1.13) has diverged from that of the majority", |facts| {
-        for (node, revision) in [("1", 52), ("2", 52), ("3", 32)] {
+    expect_in_every_view("node 3 (10.0.1.13) has diverged from that of another member", |facts| {
+        for (node, revision) in [("1", 52), ("3", 32)] {
             let position = Position { revision, first_index: 70, last_index: 70, leader_id: 1 };
             etcd_mut(facts, node).position = Some(position);
         }

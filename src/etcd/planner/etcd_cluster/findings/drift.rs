@@ -83,6 +83,7 @@ pub(crate) fn drift_entries(state: &ClusterState<'_>) -> Vec<Drift> {
             };
             let kind = match finding.remedy {
                 Remedy::Issue(role) if is_invalid(role) => ProblemKind::InvalidCertificate,
+                Remedy::Rebuild => ProblemKind::Outvoted,
                 _ => ProblemKind::Drift,
             };
             add(key, kind, sentence);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use formats::etcd::alarm::Alarm;
+use formats::etcd::{alarm::Alarm, divergence::Verdict};
 
 use crate::{
     etcd_cluster::{lint::evidence::Evidence, state::inputs::membership::Standing},
@@ -48,7 +48,16 @@ pub(super) fn remove_corrupt(
     let is_justified = evidence.has_corrupt_alarm()
         && agreeing_quorum(evidence).is_some_and(|agreeing| !agreeing.contains(&id))
         && evidence.entry(id).is_some_and(|member| member.is_learner || is_compared || is_wiped);
-    (!is_justified).then_some("the members' hashes do not justify it")
+    (!is_justified && !is_outvoted(evidence, id)).then_some("the members' data does not justify it")
+}
+
+/// Whether a quorum of the voters contradicts the revision of this one.
+fn is_outvoted(evidence: Evidence<'_>, id: u64) -> bool {
+    let voters = evidence.voters();
+    let voting = || evidence.healthy().filter(|etcd| voters.contains(&etcd.member_id));
+    let all: Vec<_> = voting().filter_map(|etcd| etcd.position).collect();
+    let own = voting().find(|etcd| etcd.member_id == id).and_then(|etcd| etcd.position);
+    own.is_some_and(|own| own.verdict(&all, voters.len()) == Verdict::Outvoted)
 }
 
 /// Writes may resume only when every listed member has the same data.

@@ -1,10 +1,14 @@
-//! The CORRUPT alarm: members have different data, and the cluster refuses all writes.
+//! Members whose data differs from that of a quorum.
 //!
-//! etcd 3.5 does not report which member is corrupt (`corrupt.go`), so all hashes are compared, and
-//! the data of a quorum is authoritative. The other members are removed, the alarm is disarmed, and
-//! they rejoin. Their data is moved aside.
+//! Such a member is removed, and rejoins with its data moved aside. The evidence is one of these:
+//! - Its revision has diverged, and it serves wrong data (see [`formats::etcd::divergence`]).
+//! - etcd has raised CORRUPT, and refuses all writes. etcd 3.5 does not report which member is
+//!   corrupt (`corrupt.go`), so all hashes are compared, and the alarm is disarmed afterwards.
 
-use formats::etcd::alarm::Alarm;
+use formats::etcd::{
+    alarm::Alarm,
+    divergence::{self, Position},
+};
 
 use crate::{
     etcd_cluster::{
@@ -22,17 +26,52 @@ pub(crate) struct Verdict<'a> {
     authoritative: &'a NodeKey,
     /// Members with different or no data, with their IDs.
     corrupt: Vec<(&'a NodeKey, u64)>,
+    has_alarm: bool,
 }
 
-/// Compares the members. Returns `None` if there is no alarm, no quorum agrees, or a member's data
-/// cannot be checked.
+/// Compares the members. Returns `None` if nothing suggests a difference, or no quorum agrees.
 pub(crate) fn verdict<'a>(state: &ClusterState<'a>) -> Option<Verdict<'a>> {
-    if !raised(state).iter().any(|(_, kind)| *kind == Alarm::Corrupt)
-        || !state.unknown_members().is_empty()
-        || denied(state).is_some()
-    {
+    if !state.unknown_members().is_empty() || denied(state).is_some() {
         return None;
     }
+    let has_alarm = raised(state).iter().any(|(_, kind)| *kind == Alarm::Corrupt);
+    if has_alarm { compare_hashes(state) } else { compare_positions(state) }
+}
+
+/// The positions of the members that answer for the same cluster as that of `key`.
+pub(crate) fn positions(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Position> {
+    let cluster_id = state.member(key).map(|member| member.cluster_id);
+    let peers = state.statuses().filter(|etcd| Some(etcd.cluster_id) == cluster_id);
+    peers.filter_map(|etcd| etcd.position).collect()
+}
+
+/// How a member's revision compares with the others', if it has reported its position.
+pub(crate) fn divergence(state: &ClusterState<'_>, key: &NodeKey) -> Option<divergence::Verdict> {
+    let member = state.member(key)?;
+    let voters = member.members.iter().filter(|entry| !entry.is_learner).count();
+    Some(member.position?.verdict(&positions(state, key), voters))
+}
+
+fn compare_positions<'a>(state: &ClusterState<'a>) -> Option<Verdict<'a>> {
+    let mut corrupt = Vec::new();
+    for key in state.nodes() {
+        // An adopted member cannot rejoin before it has converged.
+        if divergence(state, key) == Some(divergence::Verdict::Outvoted)
+            && state.origin(key).is_none()
+            && let Standing::Voter(member) = state.standing(key)
+            && state.member(key).is_some_and(|etcd| etcd.member_id == member.id)
+        {
+            corrupt.push((key, member.id));
+        }
+    }
+    corrupt.first()?;
+    let agrees = |key: &&NodeKey| divergence(state, key) == Some(divergence::Verdict::Consistent);
+    let authoritative = state.healthy_nodes().find(agrees)?;
+    Some(Verdict { authoritative, corrupt, has_alarm: false })
+}
+
+/// Returns `None` if a member's data cannot be checked.
+fn compare_hashes<'a>(state: &ClusterState<'a>) -> Option<Verdict<'a>> {
     let hash = |key: &NodeKey| {
         let etcd = state.member(key).filter(|etcd| etcd.data_hash.is_some())?;
         let votes =
@@ -58,21 +97,28 @@ pub(crate) fn verdict<'a>(state: &ClusterState<'a>) -> Option<Verdict<'a>> {
     }
     // A former member was not compared.
     let is_listed = |key: &&NodeKey| state.standing(key) != Standing::Absent;
-    (state.nodes().filter(is_listed).count() == state.members()?.len())
-        .then_some(Verdict { authoritative, corrupt })
+    (state.nodes().filter(is_listed).count() == state.members()?.len()).then_some(Verdict {
+        authoritative,
+        corrupt,
+        has_alarm: true,
+    })
 }
 
 impl Verdict<'_> {
     /// The drift sentence for a node.
     pub(crate) fn drift(&self, key: &NodeKey) -> Option<&'static str> {
         if self.corrupt.iter().any(|(corrupt, _)| *corrupt == key) {
-            return Some("its data differs from that of a quorum, and the cluster refuses writes");
+            return Some(if self.has_alarm {
+                "its data differs from that of a quorum, and the cluster refuses writes"
+            } else {
+                "its data has diverged from that of a quorum, and its clients read wrong data"
+            });
         }
         (self.corrupt.is_empty() && self.authoritative == key)
             .then_some("the CORRUPT alarm is still active, although all members have the same data")
     }
 
-    /// The steps that make the cluster accept writes again.
+    /// The steps that leave only members with the same data, which accept writes.
     pub(crate) fn steps(&self, state: &ClusterState<'_>) -> Vec<Step> {
         let mut steps = Vec::new();
         for &(key, member_id) in &self.corrupt {
@@ -85,7 +131,9 @@ impl Verdict<'_> {
                 why: Removal::Corrupt,
             });
         }
-        steps.push(Step::DisarmCorrupt { node: self.authoritative.clone() });
+        if self.has_alarm {
+            steps.push(Step::DisarmCorrupt { node: self.authoritative.clone() });
+        }
         steps
     }
 }
@@ -121,6 +169,41 @@ mod tests {
             promote node 1 when it has caught up
         "#]]
         .assert_eq(&with(&["b", "a", "a"]));
+    }
+
+    /// Each member is at the same raft index. 0 stands for one that has reported no position.
+    fn at_revisions(revisions: &[i64]) -> String {
+        let cluster = desired(revisions.len());
+        let mut facts = observed(&cluster);
+        for (key, &revision) in cluster.nodes.keys().zip(revisions) {
+            let position =
+                super::Position { revision, first_index: 70, last_index: 70, leader_id: 1 };
+            etcd_mut(&mut facts, key.as_str()).position = (revision > 0).then_some(position);
+        }
+        // A plan reads the facts that the refresh has stored.
+        planned(&cluster, &crate::observation::observed::Observed::stored(&facts.store()))
+    }
+
+    #[test]
+    fn a_member_whose_revision_has_diverged_rejoins() {
+        expect![[r#"
+            move leadership from node 1 to node 2
+            remove member 8e9e0031 of node 1, whose data is corrupt
+            stop node 1, which is not in the member list
+            move the data directory of node 1 aside
+            add node 1 as a learner
+            start node 1
+            promote node 1 when it has caught up
+        "#]]
+        .assert_eq(&at_revisions(&[32, 52, 52]));
+    }
+
+    #[test]
+    fn a_diverged_revision_removes_nothing_unless_a_quorum_agrees() {
+        for revisions in [&[52, 52, 52][..], &[32, 52, 0], &[32, 42, 52], &[32, 52], &[3, 3, 5, 5]]
+        {
+            assert_eq!(at_revisions(revisions), "", "{revisions:?}");
+        }
     }
 
     #[test]

@@ -42,8 +42,8 @@ pub struct EtcdFact {
     /// Revision of its key-value store. Not stored.
     #[serde(skip)]
     pub revision: i64,
-    /// Set for a voter with quorum. Not stored.
-    #[serde(skip)]
+    /// Set for a voter with quorum.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub position: Option<Position>,
     /// The cluster version, which follows the oldest member. Not stored, because it changes a few
     /// seconds after an upgrade.

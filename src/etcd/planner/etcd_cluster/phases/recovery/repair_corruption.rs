@@ -1,4 +1,4 @@
-//! Removes members whose data differs from that of a quorum, and disarms the CORRUPT alarm.
+//! Removes members whose data differs from that of a quorum, and disarms a CORRUPT alarm.
 
 use crate::etcd_cluster::{
     phases::draft::Draft,
