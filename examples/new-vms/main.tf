@@ -70,13 +70,6 @@ resource "etcd_cluster" "main" {
   version = "3.7.3"
   issuer  = etcd_step_ca.main.issuer
   nodes   = local.nodes
-
-  lifecycle {
-    postcondition {
-      condition     = !startswith(self.status, "incomplete")
-      error_message = "etcd cluster ${self.name}: ${self.status}"
-    }
-  }
 }
 
 # These backups are lost with the VMs. In production, use an s3 block instead of directory.

@@ -23,13 +23,6 @@ resource "etcd_cluster" "k8s" {
   admin_user            = "root"
 
   read_only_user = var.read_only_user
-
-  lifecycle {
-    postcondition {
-      condition     = !startswith(self.status, "incomplete")
-      error_message = "etcd cluster ${self.name}: ${self.status}"
-    }
-  }
 }
 
 resource "etcd_rbac" "k8s" {

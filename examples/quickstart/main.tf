@@ -84,13 +84,6 @@ resource "etcd_cluster" "demo" {
   nodes               = local.nodes
   deletion_protection = var.protected
   delete_data         = var.delete_data
-
-  lifecycle {
-    postcondition {
-      condition     = !startswith(self.status, "incomplete")
-      error_message = "etcd cluster ${self.name}: ${self.status}"
-    }
-  }
 }
 
 output "endpoints" {

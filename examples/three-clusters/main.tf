@@ -98,14 +98,6 @@ resource "etcd_cluster" "this" {
   quota_backend_bytes   = each.value.quota_backend_bytes
   extra_options         = each.value.extra_options
   deletion_protection   = var.protected
-
-  # The CLI decodes every instance for each use of self, so the message has none. The error shows the status anyway.
-  lifecycle {
-    postcondition {
-      condition     = !startswith(self.status, "incomplete")
-      error_message = "etcd cluster ${each.key} is not ready."
-    }
-  }
 }
 
 output "endpoints" {

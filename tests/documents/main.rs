@@ -13,7 +13,6 @@ mod links;
 mod module_pages;
 mod modules;
 mod named;
-mod postconditions;
 mod prose;
 mod trees;
 mod troubleshooting;

@@ -35,9 +35,9 @@ fn in_parallel<T: Sync, R: Send>(inputs: &[T], work: impl Fn(&T) -> R + Sync) ->
     let (threads, work) = (thread::available_parallelism().map_or(1, NonZero::get), &work);
     thread::scope(|scope| {
         let lane = |first| {
-            scope.spawn(move || {
-                inputs.iter().skip(first).step_by(threads).map(work).collect::<Vec<_>>()
-            })
+            let run = move || inputs.iter().skip(first).step_by(threads).map(work).collect();
+            let builder = thread::Builder::new().stack_size(tf_plugin::STACK_BYTES);
+            builder.spawn_scoped::<_, Vec<R>>(scope, run).expect("a thread starts")
         };
         let lanes: Vec<_> = (0..threads).map(lane).collect();
         lanes.into_iter().flat_map(|lane| lane.join().expect("every run passes")).collect()
@@ -168,9 +168,9 @@ fn a_retried_full_restart_stops_no_member_again() {
 fn a_cluster_without_the_step_cli_is_kept_and_completed() {
     // The second upload outlasts the timeout of the creation.
     for delay in [0, 2].map(std::time::Duration::from_hours) {
-        let status = cluster::create_without_step_cli(delay);
-        let status = status.unwrap_or_else(|report| panic!("{report}"));
-        assert!(status.starts_with("incomplete"), "{status}");
+        let error = cluster::create_without_step_cli(delay);
+        let error = error.unwrap_or_else(|report| panic!("{report}"));
+        assert!(error.contains("tofu import ADDRESS k8s@"), "{error}");
     }
 }
 

@@ -13,6 +13,14 @@ use serde_json::{Value as Json, json};
 
 use crate::{Run, Workdir, cluster::Member};
 
+const MUST_BE_READY: &str = r#"  lifecycle {
+    postcondition {
+      condition     = self.status == "ready"
+      error_message = "The cluster is not ready."
+    }
+  }
+"#;
+
 /// Hosts, and a working directory for the CLI.
 pub struct Site {
     pub lab: Lab,
@@ -97,8 +105,8 @@ impl Site {
     }
 
     /// Puts an example of the repository into the working directory. The quickstart's cluster loses
-    /// its `version`, so that tests cover the default and can set their own. The postcondition
-    /// becomes strict, so that every apply of a test must leave a healthy cluster.
+    /// its `version`, so that tests cover the default and can set their own. Each cluster gets a
+    /// postcondition, so that every apply of a test must leave a healthy cluster.
     pub fn example(&self, name: &str) -> Result<(), Box<dyn Error>> {
         let from =
             Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples").join(name).join("main.tf");
@@ -106,8 +114,13 @@ impl Site {
             "  version             = \"{}\"\n",
             lab::peers::program::Program::newest("etcd")?.version
         );
-        let text = fs::read_to_string(from)?
-            .replace(r#"!startswith(self.status, "incomplete")"#, r#"self.status == "ready""#);
+        let mut text = String::new();
+        for line in fs::read_to_string(from)?.split_inclusive('\n') {
+            text += line;
+            if line.starts_with("resource \"etcd_cluster\"") {
+                text += MUST_BE_READY;
+            }
+        }
         assert!(
             name != "quickstart" || text.contains(&version),
             "the quickstart sets the lab's newest etcd"

@@ -8,14 +8,6 @@ resource "etcd_cluster" "k8s" {
     "2" = { host = "10.0.1.11" }
     "3" = { host = "10.0.1.12" }
   }
-
-  # Fail the run if the creation does not finish.
-  lifecycle {
-    postcondition {
-      condition     = !startswith(self.status, "incomplete")
-      error_message = "etcd cluster ${self.name}: ${self.status}"
-    }
-  }
 }
 
 resource "etcd_step_ca" "main" {

@@ -59,5 +59,5 @@ pub mod health;
 
 pub use cli::Cli;
 pub use handshake::is_started_by_core;
-pub use server::serve;
+pub use server::{STACK_BYTES, serve};
 pub use typed::Typed;

@@ -33,6 +33,9 @@ use crate::{
     tls,
 };
 
+/// The stack size for a provider's calls. Unoptimized builds need more than the default.
+pub const STACK_BYTES: usize = 8 << 20;
+
 /// The same limit as in Go providers (`tf5server/server.go`).
 const MESSAGE_LIMIT: usize = 256 << 20;
 
@@ -66,8 +69,9 @@ pub fn serve(provider: impl Provider, address: &str) -> ExitCode {
     log::install(provider.name(), |name| std::env::var(name).ok());
     log::install_panic_hook();
     let debug = std::env::args().any(|argument| argument == "-debug" || argument == "--debug");
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
     let runtime =
-        match tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build() {
+        match builder.worker_threads(2).thread_stack_size(STACK_BYTES).enable_all().build() {
             Ok(runtime) => runtime,
             Err(error) => return fail(&error),
         };

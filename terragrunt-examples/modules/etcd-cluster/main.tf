@@ -140,14 +140,5 @@ resource "etcd_cluster" "this" {
     }
   }
 
-  # An incomplete creation fails the apply. A degraded cluster does not, because a member or host may be down for a long time
-  # and must not block other units. The status output reports it.
-  lifecycle {
-    postcondition {
-      condition     = !startswith(self.status, "incomplete")
-      error_message = "etcd cluster ${self.name}: ${self.status}"
-    }
-  }
-
   depends_on = [module.no_mocks]
 }

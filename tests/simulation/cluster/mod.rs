@@ -77,28 +77,21 @@ pub(crate) fn lose_host_in_full_restart() -> Result<usize, String> {
     })
 }
 
-/// Returns the status of a cluster whose creation fails to install the step CLI after `delay`. The
-/// next apply must complete it.
+/// Returns the error of a creation that fails to install the step CLI after `delay`. The next apply
+/// must complete it.
 pub(crate) fn create_without_step_cli(delay: Duration) -> Result<String, String> {
     let Scenario { setup, .. } = "cluster 3 3.6.16 9".parse()?;
     simulate(setup, Random::new(0), &async |terraform| {
         locked(&terraform.world).step_cli_fails_after = Some(delay);
-        // An error would taint the cluster.
-        terraform.apply(None).await.map_err(|error| format!("{error:?}"))?;
-        let status = terraform.state.get("status").as_str().unwrap_or_default().to_owned();
+        let error = format!("{:?}", terraform.apply(None).await);
+        assert!(terraform.state.is_null(), "Core would taint the cluster");
         locked(&terraform.world).step_cli_fails_after = None;
-        if delay.is_zero() {
-            terraform.refresh().await.map_err(|error| format!("{error:?}"))?;
-            let changes = format!("{:?}", terraform.changes().await);
-            assert!(changes.contains("install etcd"), "{changes}");
-            assert!(!changes.contains("that the cluster exists"), "{changes}");
-        }
         generate::verify(terraform).await?;
         let mut world = locked(&terraform.world);
         for key in world.keys() {
             assert!(world.host(&key).files.contains_key("/opt/bin/step"), "node {key}");
         }
-        Ok(status)
+        Ok(error)
     })
 }
 

@@ -239,6 +239,10 @@ impl World {
         {
             return self.run_service(key, &file.content.clone()).map(|()| true);
         }
+        if is_member && self.hosts[key].cannot_start && matches!(verb, Verb::Start | Verb::Restart)
+        {
+            return failed(Kind::UnitFailed, format!("{name} failed"));
+        }
         match verb {
             Verb::Stop if is_member => self.disrupt(key, "stop")?,
             Verb::Restart if is_member => self.disrupt(key, "restart")?,

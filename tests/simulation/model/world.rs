@@ -160,6 +160,8 @@ pub(crate) struct Host {
     pub(crate) is_powered: bool,
     /// The member returns neither the member list nor alarms.
     pub(crate) denies_member_list: bool,
+    /// The member's unit fails to start.
+    pub(crate) cannot_start: bool,
     /// A fault has occurred since the provider last observed this host.
     pub(crate) has_unobserved_fault: bool,
     /// Sending false closes all connections to the host.
@@ -217,6 +219,7 @@ impl Host {
             is_reachable: true,
             is_powered: true,
             denies_member_list: false,
+            cannot_start: false,
             has_unobserved_fault: false,
             online: watch::Sender::new(true),
             latency: Latency::default(),

@@ -135,6 +135,7 @@ impl Run {
                     || world.has_unnoticed_damage()
                     || world.step_cli_fails_after.is_some()
                     || world.has_drained_host()
+                    || world.hosts.values().any(|host| host.cannot_start)
                     // Only its start shows that a reverted member cannot complete a quorum.
                     || (!world.has_quorum() && world.hosts.values().any(Host::has_stale_data))
                     || self.user.blueprint.secrets != Secrets::Current

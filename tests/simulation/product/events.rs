@@ -84,6 +84,7 @@ impl Run {
             Event::RevertAndLose => return self.revert_one_disk_and_lose_another().await,
             Event::LoseCa => return self.lose_ca().await,
             Event::InterruptRecovery => return self.interrupt_recovery().await,
+            Event::FailCreation => self.fail_creation().await?,
             _ => {
                 let (mut world, user) = self.parts();
                 let has_effect = change(event, &mut world, user).is_some();
@@ -257,6 +258,7 @@ pub(super) fn change(event: Event, world: &mut World, user: &mut User) -> Option
         | Event::RevertAndLose
         | Event::LoseCa
         | Event::InterruptRecovery
+        | Event::FailCreation
         | Event::DiscardResults
         | Event::KillApply
         | Event::SavePlan

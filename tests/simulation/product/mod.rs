@@ -5,6 +5,7 @@ pub(crate) mod blueprint;
 mod checks;
 mod converge;
 mod core;
+mod creation;
 mod defaults;
 mod doctor;
 mod events;
@@ -99,8 +100,13 @@ fn mistakes_and_advice_lose_no_data() {
 
 #[test]
 fn doctor_leads_out_of_a_killed_recovery() {
-    let events = Event::InterruptRecovery..;
+    let events = Event::InterruptRecovery..=Event::InterruptRecovery;
     check(Script::generate_kills, &[7, 21, 146], events, "kill-coverage.tsv");
+}
+
+#[test]
+fn a_failed_creation_is_resumed_with_its_data() {
+    expect_no_failure(&play_seeds(Script::generate_failed_creation, 0..36));
 }
 
 #[test]

@@ -112,6 +112,9 @@ named_enum! {
 
     /// The cluster is lost, its recovery is killed, and the user follows `doctor`.
     InterruptRecovery = "interrupt-recovery",
+
+    /// The creation fails after its first quorum, and the user may edit the configuration.
+    FailCreation = "fail-creation",
 }
 
 /// An event with the choices that it makes, such as the host.
@@ -226,6 +229,13 @@ impl Script {
             rounds.push(Round { events, seed: random.below(1 << 24) as u64 });
         }
         Self { rounds, ..Self::generate(seed) }
+    }
+
+    /// The creation fails, and the apply that resumes it may be killed.
+    pub(crate) fn generate_failed_creation(seed: u64) -> Self {
+        let mut events = vec![(Event::FailCreation, Vec::new())];
+        events.extend(seed.is_multiple_of(3).then(|| (Event::KillApply, Vec::new())));
+        Self { rounds: vec![Round { events, seed }], ..Self::generate(seed) }
     }
 
     /// Together they interrupt each kind of recovery at each call, in both ways.

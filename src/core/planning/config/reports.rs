@@ -19,7 +19,7 @@ pub struct Reports {
     #[tf(computed)]
     pub change_plan: List<String>,
     /// `ready`, or a short description of what is wrong. It starts with `incomplete` if the
-    /// creation of a cluster has not finished.
+    /// recovery of a cluster has failed.
     #[tf(computed)]
     pub status: Attr<String>,
 }

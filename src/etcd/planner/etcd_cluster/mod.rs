@@ -115,6 +115,5 @@ pub(crate) use formats::pki::role::is_reserved;
 pub use planning::private_state::TooNew;
 pub(crate) use render::certificate::split_sans;
 pub use state::quota::NEARLY_FULL_PERCENT;
-pub use state::status::has_lost_quorum;
 pub(crate) use state::status::raised;
 pub(crate) use takeover::{access_refusal, other_route, peer_url, read_options};

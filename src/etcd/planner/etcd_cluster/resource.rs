@@ -7,6 +7,7 @@ use model::{AttributeName, Diagnostics};
 use crate::{
     config::node::Node,
     etcd_cluster::{
+        apply::{creation::may_hold_data, notes::Notes},
         change::{Change, Desired, nodes::forces_new_cluster},
         copies::has_unmanaged_data,
         diagnose::diagnose,
@@ -73,6 +74,15 @@ impl OnHosts for Desired {
     fn with_previous(mut self, before: &Self) -> Self {
         self.change = Change::between(before, &self);
         self.with_lineage_of(before)
+    }
+
+    fn may_hold_data(&self, observed: &Observed) -> bool {
+        may_hold_data(self, observed, &Notes::default())
+    }
+
+    fn resuming(mut self, record: String) -> Self {
+        self.change.unsaved_record = Some(record);
+        self
     }
 
     fn check_returned(&self, before: &Self, known: &Observed) -> Diagnostics {

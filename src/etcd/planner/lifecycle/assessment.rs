@@ -86,6 +86,15 @@ impl Assessment {
         Self { diagnostics, is_status_unknown: true, ..Self::default() }
     }
 
+    /// Lists the steps in a warning, and leaves `change_plan` and `status` to the apply.
+    pub fn defer<D: OnHosts>(&mut self, name: &str) {
+        if !self.are_steps_unknown {
+            let steps = self.steps.as_deref().unwrap_or_default();
+            list_steps(&titled::<D>(name), steps, &mut self.diagnostics);
+        }
+        (self.are_steps_unknown, self.is_status_unknown) = (true, true);
+    }
+
     /// Sets the planned `change_plan` and `status`.
     pub fn report(&self, planned: &mut Reports) {
         if self.are_steps_unknown {

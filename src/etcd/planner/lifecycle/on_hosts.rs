@@ -69,6 +69,18 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         self
     }
 
+    /// Whether clients may have written to an unfinished creation, which must then be resumed as an
+    /// update.
+    fn may_hold_data(&self, _observed: &Observed) -> bool {
+        false
+    }
+
+    /// Marks an update as such a resumption, of the creation whose hosts have `record`.
+    #[must_use]
+    fn resuming(self, _record: String) -> Self {
+        self
+    }
+
     /// Nodes that this change can do without. If their hosts are unreachable, it does not wait for
     /// their locks. By default, a repair does without any host that is down.
     fn lost(&self, before: &Self, observed: &Observed) -> Vec<NodeKey> {

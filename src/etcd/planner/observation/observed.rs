@@ -57,6 +57,9 @@ pub struct Planned {
     /// applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digests: Option<Digests>,
+    /// The record of the creation that the update completes, which no state has.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unsaved_record: Option<String>,
 }
 
 impl Planned {

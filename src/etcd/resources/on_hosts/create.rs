@@ -8,6 +8,7 @@ use planner::{
     config::{common::Common, timeouts::Operation},
     lifecycle::{
         check::Stage,
+        creation::failure_hint,
         on_hosts::{OnHosts, OnHostsExt as _, View, refuse_survivors},
     },
     observation::{facts::Fact, generation::Generation, observed::Observed},
@@ -16,11 +17,12 @@ use runtime::{diagnostics, executor::Error, setup::ready};
 use tf_plugin::provider::{Change, Outcome};
 
 use super::{
-    Event, Job, ResourceType, RunResult, Target,
+    Event, Job, ResourceType, Target,
     attributes::Hosted as _,
     deletion, generation,
     observe::{PROBE_TIMEOUT, observe},
     outcome_of_run, reservation, resume,
+    unfinished::Unfinished,
 };
 use crate::{
     context::{Context, Setup},
@@ -94,7 +96,12 @@ async fn try_create<K: ResourceType>(
     let owner = target.desired.owner();
     // Before locking: find errors that the user must fix, and the order in which to lock the
     // machines.
-    let view = observe_and_check::<K>(&target, change).await?;
+    let view = observe_creation::<K>(&target, change).await?;
+    if let Some(unfinished) = Unfinished::<K>::find(setup, change, &view.observed.hosts).await {
+        reservation::reserve_name_on_machines(&context, &owner, &view.observed.hosts)?;
+        return Box::pin(unfinished.apply(setup, &target)).await;
+    }
+    let view = check::<K>(&target, change, view).await?;
     reservation::reserve_name_on_machines(&context, &owner, &view.observed.hosts)?;
     let locked = session::lock(&target.hosts, &owner, &view.observed.hosts)
         .await
@@ -104,8 +111,8 @@ async fn try_create<K: ResourceType>(
     outcome
 }
 
-/// Observes the hosts, and fails if anything prevents the creation.
-async fn observe_and_check<K: ResourceType>(
+/// Fails if a host cannot be observed.
+async fn observe_creation<K: ResourceType>(
     target: &Target<K::Desired>,
     change: &Change<K::Config>,
 ) -> Result<View<K::Desired>, Diagnostics> {
@@ -124,6 +131,15 @@ async fn observe_and_check<K: ResourceType>(
     {
         view.observed = view.observed.succeeding(&known);
     }
+    Ok(view)
+}
+
+/// Completes the observation, and fails if anything prevents the creation.
+async fn check<K: ResourceType>(
+    target: &Target<K::Desired>,
+    change: &Change<K::Config>,
+    mut view: View<K::Desired>,
+) -> Result<View<K::Desired>, Diagnostics> {
     let mut found = Diagnostics::new();
     // The state gets what the run has observed instead.
     let planned = &mut change.planned.clone();
@@ -144,7 +160,8 @@ async fn create_locked<K: ResourceType>(
     change: &Change<K::Config>,
 ) -> Result<Outcome<K::Config>, Diagnostics> {
     // The lock's previous holder may have created the resource meanwhile.
-    let view = observe_and_check::<K>(target, change).await?;
+    let view = observe_creation::<K>(target, change).await?;
+    let view = check::<K>(target, change, view).await?;
     let hosts = &target.hosts;
     let owner = target.desired.owner();
     let fingerprint = view.desired.creation_fingerprint();
@@ -201,20 +218,19 @@ async fn create_locked<K: ResourceType>(
     let what = format!("Creation of {} {}", K::Desired::WHAT, desired.name());
     let outcome = match std::mem::replace(&mut run_result.result, Ok(())) {
         Ok(()) => outcome_of_run::<K>(change, &desired, run_result, warnings),
-        // It may already hold data, so it must be stored in the state and not be tainted.
+        Err(error) if (run_result.exists || run_result.has_started) && change.is_creation() => {
+            let next = failure_hint::<K::Desired>(change.planned.common());
+            warnings.push(diagnostics::run(&what, &error, &next));
+            return Err(warnings);
+        }
+        // A recovery is an update, which no error taints.
         Err(error) if run_result.exists => {
-            warnings.push(if change.is_creation() {
-                incomplete(&desired, &run_result, &diagnostics::run(&what, &error, ""))
-            } else {
-                // A recovery is an update, which no error taints.
-                let next = format!(
-                    "The recovered {} is in the state, and the next apply completes it. \
-                     Status: {}.",
-                    K::Desired::WHAT,
-                    desired.status(&run_result.observed)
-                );
-                diagnostics::run(&what, &error, &next)
-            });
+            let next = format!(
+                "The recovered {} is in the state, and the next apply completes it. Status: {}.",
+                K::Desired::WHAT,
+                desired.status(&run_result.observed)
+            );
+            warnings.push(diagnostics::run(&what, &error, &next));
             let reason = format!("incomplete: {}", diagnostics::chain(&error));
             let mut outcome = outcome_of_run::<K>(change, &desired, run_result, warnings);
             if let Some(state) = &mut outcome.state {
@@ -242,30 +258,6 @@ async fn create_locked<K: ResourceType>(
     };
     session::record_finished(hosts, &owner, desired.id(), &fingerprint).await;
     Ok(outcome)
-}
-
-/// The warning that replaces the error of a creation (ADR 5). It has no attribute, so the CLI shows
-/// it before the others.
-fn incomplete<D: OnHosts>(desired: &D, run_result: &RunResult, failure: &Diagnostic) -> Diagnostic {
-    let (condition, next) = if run_result.has_lost_quorum {
-        (
-            "is incomplete and has lost quorum",
-            "It accepts no writes. Start the members that are down, and apply again",
-        )
-    } else {
-        ("is incomplete", "Apply again")
-    };
-    Diagnostic::warning(
-        format!("The {} {} {condition}", D::WHAT, desired.name()),
-        format!(
-            "The creation failed, even if the apply reports success. Status: {}.\n\n{}. {}\nThe \
-             {} is in the state. {next} to complete it in place.",
-            desired.status(&run_result.observed),
-            failure.summary,
-            failure.detail(),
-            D::WHAT
-        ),
-    )
 }
 
 /// Removes a failed creation from its hosts, whose locks are held. Returns whether it is gone from

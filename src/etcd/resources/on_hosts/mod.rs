@@ -23,6 +23,7 @@ mod settings;
 mod steps;
 mod target;
 mod timer_helper;
+mod unfinished;
 mod update;
 
 use std::{
@@ -287,9 +288,10 @@ type RunError = executor::Error<String, HostError>;
 pub(crate) struct RunResult {
     pub(crate) result: Result<(), RunError>,
     pub(crate) observed: Observed,
-    /// The resource may already hold data, so it must be stored in the state.
+    /// The resource may already hold data, so its creation must be resumed and never repeated.
     pub(crate) exists: bool,
-    pub(crate) has_lost_quorum: bool,
+    /// Enough members were started that this may have become true since the last observation.
+    pub(crate) has_started: bool,
     /// The checksums of the release archives, by architecture.
     pub(crate) archives: BTreeMap<String, String>,
     /// The generation that the hosts have recorded.
@@ -300,7 +302,7 @@ impl RunResult {
     /// The result of a run that leaves no data if it fails, and records no archives.
     pub(crate) fn of(result: Result<(), RunError>, observed: Observed) -> Self {
         let archives = BTreeMap::new();
-        Self { result, observed, exists: false, has_lost_quorum: false, archives, generation: None }
+        Self { result, observed, exists: false, has_started: false, archives, generation: None }
     }
 }
 

@@ -4,7 +4,7 @@
 use std::{mem::take, sync::atomic::Ordering};
 
 use futures::future::join;
-use model::{Diagnostics, Model as _, Path};
+use model::{Attr, Diagnostics, Model as _, Path};
 use planner::{
     consent::Consent,
     lifecycle::{
@@ -28,6 +28,7 @@ use super::{
     observe::{probe, refuse_wrong_keys, reported_unreachable},
     reservation, resume,
     settings::with_settings,
+    unfinished::Unfinished,
 };
 use crate::{
     clock::now_ms,
@@ -39,14 +40,34 @@ pub(super) async fn plan<K: ResourceType>(
     setup: &Setup,
     change: Change<K::Config>,
 ) -> Plan<K::Config> {
-    let mut draft = Draft::<K>::read(setup, &change);
-    let mut private = change.private.clone();
     reservation::record_in_state::<K::Desired>(setup, change.prior.common());
+    if !change.is_creation() {
+        return plan_update::<K>(setup, &change, Prior::Stored).await;
+    }
+    let mut draft = Draft::<K>::read(setup, &change);
+    draft.plan_creation().await;
+    draft.finish(change.private.clone())
+}
+
+/// Where the prior state of an update comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Prior<'a> {
+    Stored,
+    /// The record on the hosts of an unfinished creation.
+    Rebuilt(&'a str),
+}
+
+pub(super) async fn plan_update<K: ResourceType>(
+    setup: &Setup,
+    change: &Change<K::Config>,
+    prior: Prior<'_>,
+) -> Plan<K::Config> {
+    let mut draft = Draft::<K>::read(setup, change);
+    let mut private = change.private.clone();
     match Observed::load(&private) {
-        _ if change.is_creation() => draft.plan_creation().await,
         Ok(known) => {
             let known = known.unwrap_or_default();
-            let for_apply = draft.plan_generation(&known).await;
+            let for_apply = draft.plan_generation(&known, prior).await;
             // The private state is rewritten only if it changes, because Core compares its bytes.
             if for_apply != Planned::load(&private) {
                 private = known.store_planned(&for_apply);
@@ -57,11 +78,7 @@ pub(super) async fn plan<K: ResourceType>(
             draft.diagnostics.error(Path::NONE, summary, format!("{too_new}."));
         }
     }
-    let Draft { planned, mut diagnostics, .. } = draft;
-    let found = <K::Config as Hosted>::check_plan(&change, &planned);
-    diagnostics.extend(if diagnostics.has_errors() { found.errors() } else { found });
-    let identity = identity::of(planned.common());
-    Plan { planned, private, identity, diagnostics }
+    draft.finish(private)
 }
 
 /// A plan in progress.
@@ -94,6 +111,14 @@ impl<'a, K: ResourceType> Draft<'a, K> {
         Self { setup, change, read, planned, diagnostics }
     }
 
+    fn finish(self, private: Vec<u8>) -> Plan<K::Config> {
+        let Self { change, planned, mut diagnostics, .. } = self;
+        let found = <K::Config as Hosted>::check_plan(change, &planned);
+        diagnostics.extend(if diagnostics.has_errors() { found.errors() } else { found });
+        let identity = identity::of(planned.common());
+        Plan { planned, private, identity, diagnostics }
+    }
+
     async fn plan_creation(&mut self) {
         let setup = self.setup;
         let planned = &mut self.planned;
@@ -103,18 +128,21 @@ impl<'a, K: ResourceType> Draft<'a, K> {
         }
         planned.mark_computed_unknown();
         planned.common_mut().reports.clear_drift();
-        planned.common_mut().generation = i64::from(Generation::FIRST).into();
         if let Ok(context) = ready(setup) {
             self.diagnostics.extend(K::reserve(&context, planned));
         }
         let Some(mut creation) = self.read.desired.clone().map(Creation::of) else { return };
-        self.observe_creation(&mut creation.view).await;
+        self.planned.common_mut().generation = i64::from(Generation::FIRST).into();
+        if let Some(resumed) = self.observe_creation(&mut creation.view).await {
+            (self.planned, self.diagnostics) = resumed;
+            return;
+        }
         let assessment = creation.assess(take(&mut self.diagnostics));
         self.use_assessment(assessment);
     }
 
     /// Plans an update and the generation that it records. Returns what its apply needs.
-    async fn plan_generation(&mut self, known: &Observed) -> Planned {
+    async fn plan_generation(&mut self, known: &Observed, source: Prior<'_>) -> Planned {
         let Change { prior, config, .. } = self.change;
         let age = generation::age(prior.common(), known);
         // Core plans again once all values are known, but has replaced machines by then.
@@ -123,24 +151,36 @@ impl<'a, K: ResourceType> Draft<'a, K> {
         if config.to_value().is_wholly_known() || !uncertain.is_empty() {
             self.diagnostics.extend(generation::check::<K>(prior, Some(&digests), &age));
         }
-        let consent = self.plan_change(known).await;
+        let consent = self.plan_change(known, source).await;
         generation::plan(prior, &age, &mut self.planned);
         let digests = self.planned.common().generation.is_unknown().then_some(digests);
-        Planned { consent, digests }
+        let unsaved_record = match source {
+            Prior::Stored => None,
+            Prior::Rebuilt(record) => Some(record.to_owned()),
+        };
+        Planned { consent, digests, unsaved_record }
     }
 
     /// Returns the disruptions that the plan announces.
-    async fn plan_change(&mut self, known: &Observed) -> Consent {
+    async fn plan_change(&mut self, known: &Observed, source: Prior<'_>) -> Consent {
         let update = self.observe_machines(known).await;
         let mut mode = update.mode();
         match &mut mode {
             UpdateMode::Unknown(_) => K::set_derived(&mut self.planned, None),
-            UpdateMode::Recreation(creation) => self.observe_creation(&mut creation.view).await,
+            UpdateMode::Recreation(creation) => {
+                self.observe_creation(&mut creation.view).await;
+            }
             UpdateMode::InPlace(view) => self.observe_change(view).await,
         }
         self.planned.common_mut().reports.clear_drift();
         let differs = self.planned != self.change.prior;
-        let assessment = update.assess(&mode, differs, take(&mut self.diagnostics));
+        let mut assessment = update.assess(&mode, differs, take(&mut self.diagnostics));
+        // Core plans again during the apply, and rejects a value that differs from the first plan.
+        // Only a stored state keeps the facts the same in between.
+        if source != Prior::Stored {
+            assessment.defer::<K::Desired>(&self.change.prior.common().name.or_default());
+            self.planned.common_mut().problems = Attr::unknown();
+        }
         self.use_assessment(assessment)
     }
 
@@ -179,13 +219,15 @@ impl<'a, K: ResourceType> Draft<'a, K> {
         }
     }
 
-    /// Unreachable hosts may be created by the same apply.
-    async fn observe_creation(&mut self, view: &mut View<K::Desired>) {
+    /// Unreachable hosts may be created by the same apply. Returns the whole plan if an unfinished
+    /// creation is resumed as an update.
+    async fn observe_creation(
+        &mut self,
+        view: &mut View<K::Desired>,
+    ) -> Option<(K::Config, Diagnostics)> {
         K::set_derived(&mut self.planned, Some(&view.desired));
-        let Some(target @ Target { hosts, desired, .. }) = &self.target(&view.desired) else {
-            return;
-        };
-        let Self { change, planned, diagnostics, .. } = self;
+        let target @ Target { hosts, desired, .. } = &self.target(&view.desired)?;
+        let Self { setup, change, planned, diagnostics, .. } = self;
         let owner = desired.owner();
         let request = |key: &_| K::request(desired, key, Stage::PlanCreation);
         let timed = async {
@@ -206,13 +248,22 @@ impl<'a, K: ResourceType> Draft<'a, K> {
                 diagnostics,
             ) {
                 Ok(id) => view.replaced = id,
-                Err(protected) => return diagnostics.extend(protected),
+                Err(protected) => {
+                    diagnostics.extend(protected);
+                    return None;
+                }
             }
         }
         // Close the journal, as a refresh would. With create_before_destroy, the apply would
         // otherwise resume the object that it then destroys.
         if let Some(id) = &view.replaced {
             session::claim(hosts, &mut facts, &owner, id).await;
+        }
+        if !diagnostics.has_errors()
+            && let Some(unfinished) = Unfinished::<K>::find(setup, change, &facts).await
+        {
+            let plan = unfinished.plan(setup, target).await;
+            return Some((plan.planned, plan.diagnostics));
         }
         view.may_hide_deposed = !hosts.context().has_refreshed.load(Ordering::Relaxed)
             && change.config.to_value().is_wholly_known();
@@ -222,6 +273,7 @@ impl<'a, K: ResourceType> Draft<'a, K> {
         diagnostics.extend(warnings);
         K::query(target, Stage::PlanCreation, view, &change.config, planned, diagnostics).await;
         resume::check_configuration(view);
+        None
     }
 
     /// The target to query, if the provider is configured. Reports invalid SSH settings.

@@ -24,14 +24,30 @@ use super::{
 };
 use crate::{clock::now_ms, context::Setup, remote::session};
 
+/// What a refresh does with the journal of the resource's creation.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Journal {
+    Closed,
+    /// No state has the resource yet.
+    Kept,
+}
+
 pub(super) async fn read<K: ResourceType>(
     setup: &Setup,
+    current: Current<K::Config>,
+) -> Outcome<K::Config> {
+    reservation::record_in_state::<K::Desired>(setup, current.state.common());
+    refresh::<K>(setup, current, Journal::Closed).await
+}
+
+pub(super) async fn refresh<K: ResourceType>(
+    setup: &Setup,
     mut current: Current<K::Config>,
+    journal: Journal,
 ) -> Outcome<K::Config> {
     let Ok(context) = ready(setup) else {
         return skip_refresh(setup, current);
     };
-    reservation::record_in_state::<K::Desired>(setup, current.state.common());
     let mut target = match Target::read::<K>(&context, &current.state) {
         Ok(target) => target.with_brief_attempts(),
         Err(diagnostics) => return Outcome::unchanged(current, diagnostics),
@@ -58,8 +74,10 @@ pub(super) async fn read<K: ResourceType>(
         return Outcome::unchanged(current, Diagnostics::from(diagnostic));
     }
     read_only::ExpectedLogin::of::<K>(&current.state, desired).compare(&mut facts);
-    // The next apply resumes an unfinished recovery from its journal.
-    if facts.values().filter_map(Fact::known).any(|host| desired.is_on(host)) {
+    if journal == Journal::Kept {
+        facts = session::without_journal(facts, desired.id());
+    } else if facts.values().filter_map(Fact::known).any(|host| desired.is_on(host)) {
+        // Otherwise the next apply resumes an unfinished recovery from its journal.
         session::claim(hosts, &mut facts, &desired.owner(), desired.id()).await;
     }
     let before = Observed::stored(&current.private);

@@ -158,6 +158,9 @@ impl<'a, K: ResourceType> Update<'a, K> {
         let prior = K::read(&change.prior, &context.archives, &mut Diagnostics::new());
         if let Some(before) = &prior.desired {
             target.desired = target.desired.with_previous(before);
+            if let Some(record) = Planned::load(&change.private).unsaved_record {
+                target.desired = target.desired.resuming(record);
+            }
         }
         Ok(Self { context, change, prior, target })
     }

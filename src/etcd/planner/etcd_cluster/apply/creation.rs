@@ -8,8 +8,7 @@ use crate::{
     observation::observed::Observed,
 };
 
-/// Whether clients may have written to the cluster, which must then be stored in the state even if
-/// its creation fails.
+/// Whether clients may have written to the cluster, whose creation must then never start over.
 pub fn may_hold_data(desired: &Desired, observed: &Observed, notes: &Notes) -> bool {
     // Adopted members are healthy before the first step.
     let serves = desired.trust != Trust::PreviousTool

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use formats::etcd::quorum::Quorum;
+
 use crate::{
     etcd_cluster::{
         change::Desired,
@@ -142,6 +144,12 @@ impl Notes {
     /// Whether the cluster has ever had quorum.
     pub fn is_bootstrapped(&self) -> bool {
         self.noted.values().any(|noted| noted.bootstrapped)
+    }
+
+    /// Whether applies have started a quorum of the members, with or without success.
+    pub fn has_started_quorum(&self, desired: &Desired) -> bool {
+        let started = self.noted.values().filter(|noted| !noted.started_with.is_empty());
+        Quorum::of(desired.nodes.len()).is_met_by(started.count())
     }
 
     /// The `initial-cluster-state` to render files with.

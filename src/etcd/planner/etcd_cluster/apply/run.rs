@@ -154,7 +154,7 @@ impl Run {
             None if desired.has_outgoing_issuer() => plan_without_ca(desired, observed),
             None => plan(desired, observed),
         };
-        if self.is_creation() {
+        if self.is_creation() || desired.change.unsaved_record.is_some() {
             // The resource is not in the state yet.
             plan.steps.retain(|step| !matches!(step, Step::ClaimCreation { .. }));
         }
@@ -363,7 +363,7 @@ mod tests {
             version: Some(version.to_owned()),
         };
         let consent: Consent = restart("3.6.16").grant().into_iter().collect();
-        let passed = Planned { consent: consent.clone(), digests: None };
+        let passed = Planned { consent: consent.clone(), ..Planned::default() };
         let planned = facts.store_planned(&passed);
         assert_eq!(Observed::load(&planned), Ok(Some(facts.clone())));
         let loaded = Planned::load(&planned).consent;

@@ -61,11 +61,6 @@ pub(crate) enum Unavailable {
     QuorumLost,
 }
 
-/// Whether the cluster was observed without a quorum.
-pub fn has_lost_quorum(state: &ClusterState<'_>) -> bool {
-    unavailable(state) == Some(Unavailable::QuorumLost)
-}
-
 /// `None` if any member is healthy, which proves a quorum.
 pub(crate) fn unavailable(state: &ClusterState<'_>) -> Option<Unavailable> {
     let keys = || state.nodes();

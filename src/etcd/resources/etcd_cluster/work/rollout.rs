@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 use formats::mutex::lock_ignoring_poison;
 use futures::future::{join_all, try_join_all};
 use planner::etcd_cluster::{
-    ClusterState, Convergence, Failure, Halt, Observed, Rollout, Run, Task, has_lost_quorum,
-    updated_records,
+    Convergence, Failure, Halt, Observed, Rollout, Run, Task, updated_records,
 };
 use runtime::{
     diagnostics::{HostError, chain},
@@ -112,6 +111,7 @@ struct Apply<'a, 'b> {
     /// What the latest steps were based on. The state stores it.
     converged: Observed,
     exists: bool,
+    has_started: bool,
     /// The guards of the previous stage.
     previous: Option<Run>,
     /// The checksums of the installed archives, by version and architecture.
@@ -128,6 +128,7 @@ impl<'a, 'b> Apply<'a, 'b> {
             observed: job.view.observed.clone(),
             converged: job.view.observed.clone(),
             exists: job.announced.is_some(),
+            has_started: false,
             previous: None,
             archives: BTreeMap::new(),
         }
@@ -174,6 +175,7 @@ impl<'a, 'b> Apply<'a, 'b> {
         };
         let result = on_hosts::run(&work, limits).await;
         self.exists |= work.may_hold_data();
+        self.has_started |= lock_ignoring_poison(&work.notes).has_started_quorum(&target.desired);
         self.previous = Some(lock_ignoring_poison(&work.run).clone());
         let archives = self.archives.entry(target.desired.version.clone()).or_default();
         archives.append(&mut lock_ignoring_poison(&work.archives));
@@ -202,10 +204,10 @@ impl<'a, 'b> Apply<'a, 'b> {
         let archives = self.archives.remove(&self.job.desired.version).into_iter().flatten();
 
         RunResult {
-            has_lost_quorum: has_lost_quorum(&ClusterState::new(self.job.desired, &self.converged)),
             result,
             observed: self.converged,
             exists: self.exists,
+            has_started: self.has_started,
             archives: archives.collect(),
             generation: None,
         }

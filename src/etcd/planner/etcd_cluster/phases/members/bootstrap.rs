@@ -48,10 +48,17 @@ pub(crate) fn start(_: &ClusterState<'_>, plan: &mut Draft<'_>) {
     }
 }
 
+/// Records the quorum of an unfinished creation before its members change.
+pub(crate) fn record_early(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    for key in state.healthy_nodes().filter(|_| state.has_unrecorded_quorum()) {
+        plan.push(Step::FinishBootstrap { node: key.clone() });
+    }
+}
+
 /// Records the first quorum on hosts that have not recorded it yet.
 pub(crate) fn record(_: &ClusterState<'_>, plan: &mut Draft<'_>) {
     for key in plan.findings().nodes_with(Remedy::Finish) {
-        plan.push(Step::FinishBootstrap { node: key.clone() });
+        plan.push_once(Step::FinishBootstrap { node: key.clone() });
     }
 }
 

@@ -169,7 +169,7 @@ impl Manifest {
             removed: noted.removed.clone(),
             fingerprint: desired.fingerprint(),
             certificate_scope: desired.certificate_scope.clone(),
-            record: desired.record.clone(),
+            record: desired.change.unsaved_record.as_ref().unwrap_or(&desired.record).clone(),
         }
     }
 

@@ -6,7 +6,7 @@ use super::*;
 use crate::etcd_status::{Cluster, Fleet, Timestamp};
 use crate::lifecycle::on_hosts::OnHostsExt as _;
 use crate::{
-    etcd_cluster::has_lost_quorum,
+    etcd_cluster::state::status::{Unavailable, unavailable},
     observation::facts::{Authentication, CheckResult},
 };
 
@@ -185,11 +185,14 @@ fn the_fault_tolerance_in_the_status_counts_the_old_members() {
 #[test]
 fn quorum_is_lost_only_if_neither_side_serves() {
     let mut observed = prepared(true);
-    assert!(!has_lost_quorum(&ClusterState::new(&joining(), &observed)));
+    assert_eq!(unavailable(&ClusterState::new(&joining(), &observed)), None);
     for id in OLD {
         stop_old(&mut observed, id);
     }
-    assert!(has_lost_quorum(&ClusterState::new(&joining(), &observed)));
+    assert_eq!(
+        unavailable(&ClusterState::new(&joining(), &observed)),
+        Some(Unavailable::QuorumLost)
+    );
     let status = joining().status(&observed);
     assert!(status.contains("the old member at https://10.0.2.1:2379"), "{status}");
 }
