@@ -35,13 +35,13 @@ const RECORD_TIMEOUT: Duration = Duration::from_mins(2);
 const CALL_LIMIT: Duration = Duration::from_mins(15);
 
 /// Longest wait for the answer to a call: an unresponsive host must not block a run forever.
-/// A call that builds an image or moves a database takes as long as its size requires.
+/// A call that builds an image, or moves a database or an archive, takes as long as its size and
+/// the link require. So does a unit that takes a backup, and each `ControlUnit` has a timeout.
 fn limit(call: &str) -> Duration {
     match call {
         "BuildImage" | "DownloadSnapshot" | "ReadSnapshot" | "KeepSnapshot" | "BackUp"
-        | "BackUpCluster" | "StageMember" | "PrepareDatabase" | "InstallData" => {
-            Duration::from_hours(24)
-        }
+        | "BackUpCluster" | "StageMember" | "PrepareDatabase" | "InstallData" | "Install"
+        | "ControlUnit" => Duration::from_hours(24),
         "Lock" | "Unlock" | "WriteJournal" | "ClearJournal" => RECORD_TIMEOUT,
         _ => CALL_LIMIT,
     }

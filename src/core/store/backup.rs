@@ -1,12 +1,17 @@
 //! Turns a snapshot into a backup. The stream is compressed and encrypted as it arrives, the store
 //! confirms its checksum, and the manifest is written last.
+//!
+//! With a directory, the upload reads from the local file. A slow uplink or a failing bucket then
+//! neither delays the local copy nor keeps the member's snapshot open.
+
+use std::io::Read as _;
 
 use aws_lc_rs::digest::{Context, SHA256};
 use formats::backup::{BackupName, Compression, Credentials, Encryption, Manifest, Sealed};
 use tokio::{sync::mpsc, task::spawn_blocking};
 
 use crate::{
-    bucket::{Bucket, Upload, part_size},
+    bucket::{Bucket, part_size},
     checked::{Checked, Content},
     compression::Compressor,
     directory::{Directory, File},
@@ -38,8 +43,8 @@ impl Destinations<'_> {
         }
     }
 
-    /// An unused name, because two backups may be taken in the same second.
-    async fn free_name(&self, mut name: BackupName) -> Result<BackupName, Error> {
+    /// Changes `name` to an unused one, because two backups may be taken in the same second.
+    async fn free_name(&self, name: &mut BackupName) -> Result<(), Error> {
         loop {
             let snapshot = name.snapshot();
             let is_taken = match (self.bucket, self.directory) {
@@ -51,7 +56,7 @@ impl Destinations<'_> {
                 _ => false,
             };
             if !is_taken {
-                return Ok(name);
+                return Ok(());
             }
             name.taken_s += 1;
         }
@@ -79,70 +84,69 @@ pub async fn back_up(
     draft: Manifest,
     snapshot: mpsc::Receiver<Vec<u8>>,
 ) -> Result<Written, Error> {
-    let name = BackupName {
+    let mut name = BackupName {
         taken_s: draft.taken_ms / 1000,
         cluster_id: draft.cluster_id.clone(),
         schedule: schedule.to_owned(),
     };
-    let name = places.free_name(name).await?;
+    let bucket = match places.free_name(&mut name).await {
+        Err(error) if places.directory.is_none() => return Err(error),
+        listed => places.bucket.map(|bucket| listed.map(|()| bucket)),
+    };
     let (recipients, sealed) =
         recipients(encryption, credentials, &draft, &name.snapshot()).await?;
     let (parts, received) = mpsc::channel(1);
     let encryptor = StreamEncryptor::new(&recipients, part_size(draft.size), parts)?;
-    let upload = |bucket: &Bucket| bucket.upload(format!("{}{}", places.folder, name.snapshot()));
-    let mut copies = Copies {
-        upload: places.bucket.map(upload),
-        file: match places.directory {
-            Some(directory) => Some(directory.file(&name.snapshot())?),
-            None => None,
-        },
-        size: 0,
-        hash: Context::new(&SHA256),
-        lost: None,
-    };
+    let file = places.directory.map(|directory| directory.file(&name.snapshot())).transpose()?;
+    let written = file.as_ref().map(File::reader).transpose()?;
+    let (queue, queued) = mpsc::channel(if file.is_some() { MAX_QUEUED_PARTS } else { 1 });
     let compression = draft.compression;
     let sealing = spawn_blocking(move || seal(snapshot, compression, encryptor));
-    let taken = copies.take(received).await;
-    let content = sealing.await;
-    // A failed write also ends the encryption, so report it first.
-    let content = taken.and_then(|()| {
-        content.unwrap_or_else(|error| {
-            Err(Error::new(ErrorKind::Other, "encrypting", error.to_string()))
-        })
-    });
-    let (content, compressed_size) = match content {
-        Ok(content) => content,
-        Err(failed) => {
-            copies.abort().await;
-            return Err(failed);
+    let local = async {
+        let stored = store(received, file, &queue).await;
+        let content = sealing.await;
+        // A failed write also ends the encryption, so report it first.
+        let object = stored?;
+        let (content, compressed_size) = content
+            .map_err(|error| Error::new(ErrorKind::Other, "encrypting", error.to_string()))??;
+        let manifest = Manifest {
+            size: content.size,
+            sha256: content.sha256,
+            snapshot_sha256: content.stream_sha256,
+            object_sha256: hex::encode(object.hash.finish()),
+            object_size: object.size,
+            compressed_size,
+            sealed,
+            ..draft
+        };
+        let text = serde_json::to_vec_pretty(&manifest).expect("a manifest serializes to JSON");
+        if let Some((directory, snapshot)) = places.directory.zip(object.file) {
+            snapshot.complete()?;
+            let mut file = directory.file(&name.manifest())?;
+            file.write(&text)?;
+            file.complete()?;
         }
+        let _ = queue.send(Queued::Manifest(text)).await;
+        Ok::<_, Error>(manifest)
     };
-    copies.complete().await?;
-    let mut manifest = Manifest {
-        size: content.size,
-        sha256: content.sha256,
-        snapshot_sha256: content.stream_sha256,
-        object_sha256: hex::encode(copies.hash.finish()),
-        object_size: copies.size,
-        compressed_size,
-        sealed,
-        ..draft
+    let local = async {
+        let result = local.await;
+        if result.is_err() {
+            let _ = queue.send(Queued::Abort).await;
+        }
+        result
     };
-    manifest.format = manifest.required_format();
-    let text = serde_json::to_vec_pretty(&manifest).expect("a manifest serializes to JSON");
-    if let Some(directory) = places.directory {
-        let mut file = directory.file(&name.manifest())?;
-        file.write(&text)?;
-        file.complete()?;
+    let remote = async {
+        // Without an upload, the queue closes here.
+        let queued = queued;
+        let Some(bucket) = bucket.transpose()? else { return Ok(()) };
+        upload(bucket, places.folder, &name, queued, written).await
+    };
+    let (manifest, uploaded) = tokio::join!(Box::pin(local), Box::pin(remote));
+    match uploaded {
+        Err(error) if places.directory.is_none() => Err(error),
+        uploaded => Ok(Written { name, manifest: manifest?, lost: uploaded.err() }),
     }
-    if let Some(bucket) = places.bucket
-        && copies.lost.is_none()
-    {
-        // No other run writes this name, so an existing manifest is from an attempt whose response
-        // was lost.
-        bucket.create(&format!("{}{}", places.folder, name.manifest()), text).await?;
-    }
-    Ok(Written { name, manifest, lost: copies.lost })
 }
 
 /// The recipients to encrypt to, and the manifest's record of the encryption.
@@ -202,68 +206,83 @@ fn seal(
     Ok((content, compressed_size))
 }
 
-/// The copies that are being written. They have no final name yet.
-struct Copies {
-    upload: Option<Upload>,
+/// More than an upload has parts.
+const MAX_QUEUED_PARTS: usize = 1 << 16;
+
+/// What the upload does next.
+enum Queued {
+    Part(Vec<u8>),
+    /// The next part has this many bytes, and is in the local file.
+    PartInFile(usize),
+    /// The snapshot is complete and verified.
+    Manifest(Vec<u8>),
+    Abort,
+}
+
+/// The encrypted snapshot. Its file has no final name yet.
+struct Object {
     file: Option<File>,
     size: u64,
     hash: Context,
-    /// The error that made the upload fail.
-    lost: Option<Error>,
 }
 
-impl Copies {
-    /// Writes all parts to the destinations. A failing bucket is fatal only if there is no
-    /// directory.
-    async fn take(&mut self, mut parts: mpsc::Receiver<Vec<u8>>) -> Result<(), Error> {
-        while let Some(part) = parts.recv().await {
-            self.size += part.len() as u64;
-            self.hash.update(&part);
-            if let Some(file) = &mut self.file {
-                file.write(&part)?;
+/// Writes all parts to `file`, and queues them for the upload.
+async fn store(
+    mut parts: mpsc::Receiver<Vec<u8>>,
+    file: Option<File>,
+    queue: &mpsc::Sender<Queued>,
+) -> Result<Object, Error> {
+    let mut object = Object { file, size: 0, hash: Context::new(&SHA256) };
+    while let Some(part) = parts.recv().await {
+        object.size += part.len() as u64;
+        object.hash.update(&part);
+        if let Some(file) = &mut object.file {
+            file.write(&part)?;
+            // The upload reports its own failure.
+            let _ = queue.send(Queued::PartInFile(part.len())).await;
+        } else if queue.send(Queued::Part(part)).await.is_err() {
+            return Err(Error::new(ErrorKind::Other, "uploading", "the upload has ended"));
+        }
+    }
+    Ok(object)
+}
+
+/// Uploads the queued parts, and then the manifest. `file` is the local copy, if there is one.
+async fn upload(
+    bucket: &Bucket,
+    folder: &str,
+    name: &BackupName,
+    mut queue: mpsc::Receiver<Queued>,
+    mut file: Option<std::fs::File>,
+) -> Result<(), Error> {
+    let mut upload = bucket.upload(format!("{folder}{}", name.snapshot()));
+    let mut read = |size| {
+        let mut part = vec![0; size];
+        let read = file.as_mut().map_or(Ok(()), |file| file.read_exact(&mut part));
+        read.map(|()| part).map_err(|error| {
+            Error::new(ErrorKind::Other, "reading the local copy", error.to_string())
+        })
+    };
+    let manifest = async {
+        loop {
+            match queue.recv().await {
+                Some(Queued::Part(part)) => upload.part(part).await?,
+                Some(Queued::PartInFile(size)) => upload.part(read(size)?).await?,
+                Some(Queued::Manifest(text)) => return Ok(Some(text)),
+                Some(Queued::Abort) | None => return Ok(None),
             }
-            let Some(upload) = &mut self.upload else {
-                continue;
-            };
-            let sent = upload.part(part).await;
-            if let Err(error) = sent {
-                self.abort_upload().await;
-                if self.file.is_none() {
-                    return Err(error);
-                }
-                self.lost = Some(error);
-            }
         }
-        Ok(())
-    }
-
-    /// Finalizes the copies. The file is completed first, and is kept even if the upload fails.
-    async fn complete(&mut self) -> Result<(), Error> {
-        let has_file = self.file.is_some();
-        let kept = self.file.take().map_or(Ok(()), File::complete);
-        if kept.is_err() {
-            self.abort_upload().await;
-        }
-        kept?;
-        let Some(upload) = self.upload.take() else {
-            return Ok(());
-        };
-        match upload.complete().await {
-            Err(error) if has_file => self.lost = Some(error),
-            done => _ = done?,
-        }
-        Ok(())
-    }
-
-    async fn abort_upload(&mut self) {
-        if let Some(upload) = self.upload.take() {
-            upload.abort().await;
-        }
-    }
-
-    async fn abort(mut self) {
-        self.abort_upload().await;
-    }
+    };
+    let manifest = Box::pin(manifest).await;
+    drop(queue);
+    let Ok(Some(text)) = manifest else {
+        upload.abort().await;
+        return manifest.map(drop);
+    };
+    upload.complete().await?;
+    // No other run writes this name, so an existing manifest is from an attempt whose response was
+    // lost.
+    bucket.create(&format!("{folder}{}", name.manifest()), text).await.map(drop)
 }
 
 #[cfg(test)]

@@ -77,8 +77,7 @@ fn seal(mut content: mpsc::Receiver<Vec<u8>>, sealer: StreamEncryptor) -> io::Re
     compressor.finish()?.0.finish()
 }
 
-async fn write_manifest(bucket: &Bucket, path: &str, mut manifest: Manifest) -> Result<(), Error> {
-    manifest.format = manifest.required_format();
+async fn write_manifest(bucket: &Bucket, path: &str, manifest: Manifest) -> Result<(), Error> {
     let text = serde_json::to_vec_pretty(&manifest).expect("a manifest serializes to JSON");
     match bucket.create(path, text).await? {
         Created::New => Ok(()),

@@ -122,6 +122,11 @@ impl File {
         written.map_err(|error| failed("writing", &self.path, &error))
     }
 
+    /// Opens what has been written so far, and what follows, for reading.
+    pub(crate) fn reader(&self) -> Result<fs::File, Error> {
+        fs::File::open(&self.unfinished).map_err(|error| failed("reading", &self.path, &error))
+    }
+
     /// Syncs the file and renames it to its final name.
     pub fn complete(self) -> Result<(), Error> {
         let done = self.open.sync_all().and_then(|()| fs::rename(&self.unfinished, &self.path));

@@ -9,8 +9,8 @@ use aws_smithy_http_client::{
 };
 use aws_smithy_runtime_api::client::{
     http::{
-        HttpClient, HttpConnector, HttpConnectorFuture, SharedHttpClient, SharedHttpConnector,
-        http_client_fn,
+        HttpClient, HttpConnector, HttpConnectorFuture, HttpConnectorSettings, SharedHttpClient,
+        SharedHttpConnector, http_client_fn,
     },
     orchestrator::HttpRequest,
     runtime_components::RuntimeComponents,
@@ -22,6 +22,7 @@ use crate::{
     error::{Error, ErrorKind},
     in_process, proxy,
     resolver::Resolver,
+    stall::Watched,
 };
 
 /// Names a PEM file with further CA certificates, as for the AWS CLI.
@@ -70,10 +71,17 @@ pub(crate) fn client(
     let direct = through(ProxyConfig::disabled());
     let proxied = through(proxy);
     Ok(http_client_fn(move |settings, components| {
-        SharedHttpConnector::new(Routes {
-            direct: direct.http_connector(settings, components),
-            proxied: proxied.http_connector(settings, components),
-        })
+        let mut unlimited = HttpConnectorSettings::builder();
+        unlimited.set_connect_timeout(settings.connect_timeout());
+        let unlimited = &unlimited.build();
+        let connector = SharedHttpConnector::new(Routes {
+            direct: direct.http_connector(unlimited, components),
+            proxied: proxied.http_connector(unlimited, components),
+        });
+        match settings.read_timeout() {
+            Some(max_pause) => SharedHttpConnector::new(Watched { connector, max_pause }),
+            None => connector,
+        }
     }))
 }
 

@@ -25,6 +25,7 @@ mod proxy;
 mod resolver;
 mod salted;
 mod sealed;
+mod stall;
 pub mod web;
 
 pub use access::open_rules;

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::compression::Compression;
 
-/// The newest manifest format that this version reads. See [`Manifest::required_format`].
+/// The manifest format that this version writes, and the newest that it reads.
 pub const FORMAT: u32 = 2;
 
 /// The metadata of one snapshot. It contains no secrets. All sizes are in bytes.
@@ -70,7 +70,7 @@ impl Manifest {
     /// sizes, checksums and encryption.
     pub fn draft(cluster: &str, cluster_id: &str, member: &str, taken_ms: i64) -> Self {
         Self {
-            format: 1,
+            format: FORMAT,
             written_by: env!("CARGO_PKG_VERSION").to_owned(),
             cluster: cluster.to_owned(),
             cluster_id: cluster_id.to_owned(),
@@ -92,13 +92,6 @@ impl Manifest {
             limits: BTreeMap::new(),
             revoked: None,
         }
-    }
-
-    /// The oldest format that describes this backup. Earlier releases restore a backup of format 1,
-    /// and refuse any other with the version to use.
-    pub fn required_format(&self) -> u32 {
-        let has_passphrase = matches!(self.sealed, Sealed::Passphrase { .. });
-        if has_passphrase || !self.compression.is_none() { 2 } else { 1 }
     }
 
     /// Whether the member may have missed acknowledged writes. 0.5.0 was the first release to take

@@ -181,3 +181,25 @@ async fn kms_encrypts_the_identity_of_a_backup() {
     context.insert("object".to_owned(), "another".to_owned());
     assert_error(kms.reveal(&guarded, &context).await, "InvalidCiphertext");
 }
+
+#[tokio::test]
+async fn the_local_copy_does_not_wait_for_the_upload() {
+    let cloud = Cloud::start();
+    let bucket = bucket(&cloud).await;
+    let place = tempfile::tempdir().expect("a directory");
+    let directory = Directory::new(place.path());
+    let places = Destinations { bucket: Some(&bucket), folder: "", directory: Some(&directory) };
+    cloud.fail("UploadPart", Fault::Stall);
+    let heal = async {
+        while complete(&directory.list().expect("a list")).is_empty() {
+            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+        }
+        assert_eq!(cloud.objects(), [""; 0]);
+        cloud.heal();
+    };
+    let (written, ()) = tokio::join!(whole(places, 3 * LARGE), heal);
+    let written = written.expect("a backup");
+    assert_eq!(written.lost, None);
+    let uploaded = bucket.read(&written.name.snapshot(), u64::MAX).await.expect("the object");
+    assert_eq!(hex::encode(digest(&SHA256, &uploaded)), written.manifest.object_sha256);
+}

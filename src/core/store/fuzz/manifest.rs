@@ -32,7 +32,7 @@ libfuzzer_sys::fuzz_target!(|input: &[u8]| {
     let Some(manifest) = manifest(*form, rest) else { return };
     let text = serde_json::to_vec(&manifest).expect("JSON");
     assert_eq!(serde_json::from_slice::<Manifest>(&text).expect("a manifest"), manifest);
-    let _ = (rfc3339(manifest.taken_ms), manifest.min_object_size(), manifest.required_format());
+    let _ = (rfc3339(manifest.taken_ms), manifest.min_object_size());
     let _ = exceeds_quota(manifest.size, 2 << 30);
 
     let name = |taken_s| BackupName {

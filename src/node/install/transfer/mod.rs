@@ -23,8 +23,6 @@ use spool::Spool;
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a source may pause in the middle of an archive.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long a whole transfer may take.
-const TRANSFER_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// Installs an archive from the source that the header names. `uploaded` follows the header.
 pub(crate) async fn install(
@@ -34,7 +32,7 @@ pub(crate) async fn install(
     operator: String,
 ) -> Result<InstallResponse, Failed> {
     if !header.download_url.is_empty() || header.peer.is_some() {
-        return match within(TRANSFER_TIMEOUT, fetch(&root, &header)).await {
+        return match fetch(&root, &header).await {
             Ok(spool) => unpack(root, header, spool.chunks(), operator).await,
             Err(error) => Ok(InstallResponse {
                 outcome: Outcome::NotNeeded.into(),
