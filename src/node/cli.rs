@@ -11,7 +11,7 @@ use formats::duration;
 
 use crate::{
     backup,
-    etcd::{defragment, drain, etcdctl, stop},
+    etcd::{compact, defragment, drain, etcdctl, stop},
     files::{record::VERSION_LINE, root::Root},
     pki::{ca, renew},
     proxy, remove, report, server,
@@ -76,6 +76,11 @@ enum Command {
     Backup(Schedule),
     /// Save the changes since a schedule's last delta
     Delta(Schedule),
+    /// Compact a cluster's history if it is close to its quota, and clear a NOSPACE alarm
+    Compact {
+        /// The cluster's name
+        cluster: String,
+    },
     /// Defragment a member's database, if it is needed and all members are healthy
     Defragment {
         /// The member's configuration file, such as /etc/etcd/etcd-k8s-1-conf.yaml
@@ -157,12 +162,6 @@ fn read_command(args: &[&str]) -> Result<Command, clap::Error> {
     }
 }
 
-/// An option in place of a name, as in `backup --now`, exits like any other invalid name.
-fn exit_code_of_invalid(args: &[&str]) -> u8 {
-    let as_names = args.iter().take(1).chain(&["--"]).chain(args.iter().skip(1));
-    if read_command(&as_names.copied().collect::<Vec<_>>()).is_ok() { 1 } else { USAGE_ERROR }
-}
-
 /// Runs the command in the arguments of this process.
 pub fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -174,7 +173,7 @@ pub fn main() -> ExitCode {
         Ok(command) => command,
         Err(error) => {
             print_error(&format!("{}\n{MORE_HELP}", printable(&error.to_string())));
-            return ExitCode::from(exit_code_of_invalid(&args));
+            return ExitCode::from(USAGE_ERROR);
         }
     };
     let runtime =
@@ -207,6 +206,7 @@ async fn run(command: Command) -> Result<String, String> {
         Command::Proxy { address, routes } => proxy::run(&address, &routes).await,
         Command::Rehearse { name } => Box::pin(backup::rehearse(&name)).await,
         Command::Stop { configuration } => Box::pin(stop::run(&configuration)).await,
+        Command::Compact { cluster } => Box::pin(compact::run(&cluster)).await,
         Command::Defragment { configuration } => Box::pin(defragment::run(&configuration)).await,
         Command::Renew { certificate, key, issuer, force } => {
             renew::run(&certificate, &key, &issuer, force).await
@@ -323,9 +323,7 @@ mod tests {
             ("drain --wait 30", ErrorKind::ValueValidation),
         ] {
             assert_eq!(parse(line), Err(kind), "{line}");
-            assert_eq!(exit_code_of_invalid(&line.split(' ').collect::<Vec<_>>()), 64, "{line}");
         }
-        assert_eq!(exit_code_of_invalid(&["backup", "--now"]), 1);
     }
 
     #[test]

@@ -54,6 +54,15 @@ pub(super) fn of_cluster(root: &Root, cluster_id: &str) -> Result<Vec<(Job, Secr
     Ok(jobs.filter(|(job, _)| job.cluster_identity().id == cluster_id).collect())
 }
 
+/// The last revision that all of this host's schedules with deltas are known to have saved.
+pub(crate) fn saved_revision(root: &Root, cluster: &Name) -> Option<i64> {
+    let ledger = Ledger::current(root).ok()?;
+    let names = ledger.owners.keys().filter_map(|owner| schedule_of(owner));
+    let jobs = names.flat_map(|name| load(root, &name)).map(|(job, _)| job);
+    let with_deltas = jobs.filter(|job| job.cluster == *cluster && job.deltas.is_some());
+    with_deltas.map(|job| load_progress(root, &job.name).revision).min()
+}
+
 /// Like [`of_cluster`], but only those with a bucket.
 pub(super) fn with_bucket(root: &Root, cluster_id: &str) -> Result<Vec<(Job, Secrets)>, Failed> {
     let mut jobs = of_cluster(root, cluster_id)?;

@@ -25,7 +25,7 @@ mod uninstall;
 
 pub(crate) use access::{read_rules, save_all as save_access};
 pub(crate) use deltas::run as save_delta;
-pub(crate) use job::compare_secrets;
+pub(crate) use job::{compare_secrets, saved_revision};
 pub(crate) use on_demand::{list, newest_points, run_all, run_now};
 pub(crate) use origin::{
     send::{Stream, send},

@@ -42,6 +42,12 @@ pub(super) fn ledger(root: &Root) -> Result<Ledger, Failed> {
     Ledger::load(root)
 }
 
+/// A connection to a managed member, also during a takeover or a join.
+pub(super) fn reach(root: &Root, owner: &Owner, configuration: &str) -> Option<EtcdQuery> {
+    let placed = read(root, configuration).ok();
+    placed.as_ref().map(query).or_else(|| advertised(root, owner, configuration))
+}
+
 /// A connection to the advertised URL. The member's certificate is valid for that even if it lacks
 /// the cluster's name, as after a takeover or a join.
 pub(super) fn advertised(root: &Root, owner: &Owner, configuration: &str) -> Option<EtcdQuery> {

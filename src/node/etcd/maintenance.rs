@@ -60,19 +60,22 @@ pub(crate) async fn compact(
     })?;
     // A defragmentation frees only what has been physically removed before it starts.
     let options = CompactionOptions::new().with_physical();
-    let outcome = match client.compact(revision, Some(options)).await.map_err(&failed) {
+    let outcome = match client.compact(revision, Some(options)).await {
         Ok(_) => Outcome::Updated,
-        // `ErrGRPCCompacted` in `api/v3rpc/rpctypes/error.go`.
-        Err(failed) if failed.0.message.contains("required revision has been compacted") => {
-            Outcome::NotNeeded
-        }
-        Err(failed) => return Err(failed),
+        Err(error) if is_compacted(&error) => Outcome::NotNeeded,
+        Err(error) => return Err(failed(error)),
     };
     Ok(CompactResponse { outcome: outcome.into(), revision })
 }
 
+/// `ErrGRPCCompacted` in `api/v3rpc/rpctypes/error.go`.
+pub(super) fn is_compacted(error: &etcd_client::Error) -> bool {
+    matches!(error, etcd_client::Error::GRpcStatus(status)
+        if status.message().contains("required revision has been compacted"))
+}
+
 /// Clears all alarms of one kind.
-async fn disarm(
+pub(super) async fn disarm(
     client: &mut etcd_client::Client,
     kind: AlarmType,
 ) -> Result<Outcome, etcd_client::Error> {

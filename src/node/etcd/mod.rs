@@ -1,5 +1,6 @@
 //! Operations on the local etcd member and its data.
 
+pub(crate) mod compact;
 pub(crate) mod copies;
 pub(crate) mod defragment;
 pub(crate) mod drain;

@@ -32,9 +32,7 @@ pub(super) fn all(root: &Root) -> Result<Vec<Member>, Failed> {
         }
         let found = owner.items.keys().find_map(|path| {
             let name = path.rsplit('/').next()?.strip_suffix(member::CONFIGURATION_SUFFIX)?;
-            let configuration = local::read(root, path).ok();
-            let query = configuration.as_ref().map(local::query);
-            Some((name.to_owned(), query.or_else(|| local::advertised(root, owner, path))?))
+            Some((name.to_owned(), local::reach(root, owner, path)?))
         });
         let (name, query) = found.unzip();
         Some(Member { cluster, name: name.unwrap_or_default(), query })
