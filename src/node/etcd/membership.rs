@@ -158,7 +158,11 @@ pub(crate) async fn update_member(root: &Root, request: &MemberRequest) -> Resul
 
 /// Moves one of the owner's data directories aside. Its unit must be stopped. Returns the new path,
 /// or an empty string if there was nothing to move.
-pub(crate) fn set_data_aside(root: &Root, request: &SetDataAsideRequest) -> Result<String, Failed> {
+pub(crate) fn set_data_aside(
+    root: &Root,
+    request: &SetDataAsideRequest,
+    operator: &str,
+) -> Result<String, Failed> {
     let SetDataAsideRequest { owner, path, unit, now_ms, is_unmanaged } = request;
     let is_created = if *is_unmanaged {
         check_unused(root, owner, path)?;
@@ -166,7 +170,11 @@ pub(crate) fn set_data_aside(root: &Root, request: &SetDataAsideRequest) -> Resu
     } else {
         check_stopped_data(root, owner, path, unit)?
     };
-    Ok(remove::set_aside(root, path, is_created, *now_ms)?.unwrap_or_default())
+    let moved_to = remove::set_aside(root, path, is_created, *now_ms)?;
+    if let Some(copy) = &moved_to {
+        crate::state::set_aside::record(root, owner, copy, operator)?;
+    }
+    Ok(moved_to.unwrap_or_default())
 }
 
 /// Refuses a directory that the ledger lists, or whose database an etcd has open.

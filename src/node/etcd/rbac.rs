@@ -81,7 +81,7 @@ pub(crate) async fn change(root: &Root, request: &ChangeRbacRequest) -> Result<(
             let message = "members may admit clients without a certificate, so anyone could then \
                            read and write all keys";
             return Err(Failed::invalid("enabled", message).hint(
-                "First apply the etcd_cluster without password_only_clients, while all of its \
+                "First apply the etcd_cluster with another client_admission, while all of its \
                  hosts are reachable.",
             ));
         }

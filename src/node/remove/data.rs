@@ -85,6 +85,22 @@ pub(super) fn remove(root: &Root, path: &str, is_created: bool) -> Result<(), Fa
     Ok(())
 }
 
+/// Like [`remove`], but keeps the copies that were moved aside inside the directory.
+pub(super) fn remove_data(root: &Root, path: &str, is_created: bool) -> Result<(), Failed> {
+    let aside = format!("{path}/{SET_ASIDE_DIRECTORY}");
+    let has_copies =
+        crate::state::set_aside::list(root, path).iter().any(|copy| copy.starts_with(&aside));
+    let Some(directory) = Tree::find(&root.at(path))?.filter(|_| has_copies) else {
+        return remove(root, path, is_created);
+    };
+    for name in directory.names()? {
+        if name != SET_ASIDE_DIRECTORY && name != LOST_AND_FOUND {
+            directory.remove(&name)?;
+        }
+    }
+    directory.sync()
+}
+
 /// Removes a directory, unless it is a mount point or contains data that was moved aside.
 pub(super) fn remove_if_empty(root: &Root, path: &str) -> Result<(), Failed> {
     let (parent, name) = split(path);

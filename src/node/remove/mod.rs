@@ -3,6 +3,7 @@
 //! The owner's own items are removed first, without the host lock. Shared items follow under the
 //! lock, and the ledger entry comes last, so an interrupted removal can simply be repeated.
 
+mod copies;
 mod data;
 mod leave;
 
@@ -182,28 +183,32 @@ fn remove_items(
             Some(_) => {}
         }
     }
-    let mut kept = Vec::new();
+    if request.delete_data {
+        copies::delete_recorded(root, owner)?;
+    }
     // Deepest first, for nested directories.
     for (path, item) in owner.items.iter().rev() {
         let place = root.at(path);
         match item.kind {
             ItemKind::Data if !request.delete_data => {
-                match set_aside(root, path, item.is_created, request.now_ms)? {
-                    Some(place) => kept.push(place),
-                    None if item.is_created => data::remove_if_empty(root, path)?,
-                    None => {}
+                let moved_to = set_aside(root, path, item.is_created, request.now_ms)?;
+                if moved_to.is_none() && item.is_created {
+                    data::remove_if_empty(root, path)?;
                 }
                 chown_to_root(&place)?;
             }
-            ItemKind::Data | ItemKind::Directory => {
+            ItemKind::Data => {
+                data::remove_data(root, path, item.is_created)?;
+                chown_to_root(&place)?;
+            }
+            ItemKind::Directory => {
                 data::remove(root, path, item.is_created)?;
                 chown_to_root(&place)?;
             }
             ItemKind::File | ItemKind::Unit | ItemKind::Key | ItemKind::Link => {}
         }
     }
-    kept.sort();
-    Ok(kept)
+    Ok(copies::list(root, owner).into_iter().collect())
 }
 
 fn release_shared(root: &Root, ledger: &mut Ledger, owner: &str) -> Result<(), Failed> {

@@ -56,6 +56,25 @@ fn all(host: &TestHost) -> Vec<String> {
 }
 
 #[test]
+fn deleting_data_deletes_the_recorded_copies_and_lists_the_others() {
+    let host = TestHost::new();
+    create_owner(&host, A);
+    let (parent, name) = DATA.rsplit_once('/').expect("a directory");
+    let beside = |day| format!("{parent}/deleted/{name}-2026120{day}T000000Z");
+    let inside = |day| format!("{DATA}/deleted/{name}-2026120{day}T000000Z");
+    for copy in [beside(1), beside(2), inside(3), inside(4), DATA.to_owned()] {
+        host.write(&format!("{copy}/member/snap/db"), "data");
+    }
+    for copy in [beside(2), inside(4)] {
+        crate::state::set_aside::record(host.root(), A, &copy, "test").expect("recorded");
+    }
+    assert_eq!(remove_owner(&host, A, true).kept, [beside(1), inside(3)]);
+    let left = all(&host).into_iter().filter(|path| path.ends_with("/db"));
+    let left: Vec<String> = left.map(|path| format!("/{path}")).collect();
+    assert_eq!(left, [beside(1), inside(3)].map(|copy| copy + "/member/snap/db"));
+}
+
+#[test]
 fn removing_the_last_owner_leaves_the_host_clean() {
     let host = TestHost::new();
     create_owner(&host, A);
@@ -86,7 +105,8 @@ fn data_is_moved_aside_unless_deletion_is_requested() {
     create_owner(&host, A);
     host.write(&format!("{DATA}/member/snap/db"), "newer");
     let response = remove_owner(&host, A, false);
-    assert_eq!(response.kept, ["/var/lib/etcd/deleted/etcd-a-1-20261121T035959Z-2"]);
+    let first = "/var/lib/etcd/deleted/etcd-a-1-20261121T035959Z";
+    assert_eq!(response.kept, [first, &format!("{first}-2")]);
 }
 
 #[test]

@@ -379,8 +379,8 @@ impl Node for Service {
         let call = Call::new("SetDataAside", &request);
         let request = request.into_inner();
         let call = call.of(&request.owner, &request.path);
-        self.change(call, move |root, _| {
-            let moved_to = membership::set_data_aside(root, &request)?;
+        self.change(call, move |root, operator| {
+            let moved_to = membership::set_data_aside(root, &request, operator)?;
             Ok(wire::SetDataAsideResponse { moved_to })
         })
         .await

@@ -66,6 +66,9 @@ pub(crate) struct Owner {
     /// When an apply last wrote to it, by the controller's clock; 0 if an older version did.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(crate) changed_ms: i64,
+    /// The copies of its data that were moved aside. They are deleted with its data.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) set_aside: BTreeSet<String>,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]

@@ -6,4 +6,5 @@ pub(crate) mod ledger;
 pub(crate) mod loaded;
 pub(crate) mod lock;
 pub(crate) mod own_files;
+pub(crate) mod set_aside;
 pub(crate) mod uninstall;

@@ -529,7 +529,7 @@ pub struct ReadRulesRequest {
     /// A member's data directory; empty for none.
     #[prost(string, tag = "1")]
     pub data_path: ::prost::alloc::string::String,
-    /// A file with an earlier result.
+    /// A file with an earlier result; empty for none.
     #[prost(string, tag = "2")]
     pub saved_path: ::prost::alloc::string::String,
 }
@@ -2323,7 +2323,7 @@ pub struct RemoveRequest {
 pub struct RemoveResponse {
     #[prost(enumeration = "Outcome", tag = "1")]
     pub outcome: i32,
-    /// Where data was moved to.
+    /// The copies of its data that stay on the host, including earlier ones.
     #[prost(string, repeated, tag = "2")]
     pub kept: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// Whether this was the last owner, so that the ledger, the cache and the helper were removed too.

@@ -13,7 +13,6 @@ use std::{
     path::Path,
 };
 
-use formats::etcd::member::HOME;
 use store::database::{Database, Summary};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -22,19 +21,12 @@ use crate::{
     backup,
     ensure::revocation_copy,
     failure::Failed,
-    files::{
-        bounded,
-        root::Root,
-        tree::{SET_ASIDE_DIRECTORY, Tree},
-    },
+    files::{bounded, root::Root, tree::Tree},
     proto::{
         DatabaseFact, ReadCopiesRequest, ReadCopiesResponse, ReadSnapshotResponse,
         read_snapshot_response::Part,
     },
 };
-
-/// Where a recovery puts the copies that do not fit on the file system of the data.
-pub(super) const OTHER_PLACES: [&str; 2] = [HOME, "/var/lib"];
 
 const DATABASE: &str = "member/snap/db";
 const ATTEMPTS: usize = 20;
@@ -64,8 +56,9 @@ fn databases(root: &Root, data_path: &str) -> Result<Vec<DatabaseFact>, Failed> 
     let has_data =
         Tree::find(&root.checked_path(data_path)?)?.is_some_and(|tree| tree.holds_data());
     let own = has_data.then(|| data_path.to_owned());
-    let paths =
-        own.into_iter().chain(list_set_aside(root, data_path).into_iter().take(MAX_SET_ASIDE));
+    let paths = own
+        .into_iter()
+        .chain(crate::state::set_aside::list(root, data_path).into_iter().take(MAX_SET_ASIDE));
     Ok(paths.map(|path| fact(root, path)).collect())
 }
 
@@ -104,28 +97,6 @@ fn summary(directory: &Path) -> io::Result<Summary> {
         }
     }
     last.and_then(|_| Err(io::Error::other("it keeps changing")))
-}
-
-/// The earlier contents of a data directory, newest first. Each is named after the directory and a
-/// time, and is in `deleted` beside it, inside it, or where a recovery has found room for it.
-pub(super) fn list_set_aside(root: &Root, data_path: &str) -> Vec<String> {
-    let (parent, name) = data_path.rsplit_once('/').unwrap_or_default();
-    // The name of another cluster's member can start with this one's.
-    let is_own = |entry: &str| {
-        let time = entry.strip_prefix(name).and_then(|rest| rest.strip_prefix('-'));
-        let date = time.and_then(|time| time.split_once('T')).map(|(date, _)| date);
-        date.is_some_and(|date| date.len() == 8 && date.bytes().all(|byte| byte.is_ascii_digit()))
-    };
-    let mut found = Vec::new();
-    let places: BTreeSet<&str> = [parent, data_path].into_iter().chain(OTHER_PLACES).collect();
-    for above in places {
-        let kept = format!("{above}/{SET_ASIDE_DIRECTORY}");
-        let names = Tree::open(&root.at(&kept)).and_then(|kept| kept.names()).unwrap_or_default();
-        let names = names.into_iter().filter_map(|name| name.into_string().ok());
-        found.extend(names.filter(|name| is_own(name)).map(|name| (name, kept.clone())));
-    }
-    found.sort();
-    found.into_iter().rev().map(|(name, kept)| format!("{kept}/{name}")).collect()
 }
 
 /// Verifies the database of a data directory, and starts streaming it until it ends or the receiver

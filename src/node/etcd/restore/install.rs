@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     disk_space,
-    etcd::{copies::list_set_aside, membership::check_stopped_data},
+    etcd::membership::check_stopped_data,
     failure::Failed,
     files::{
         ownership::Ids,
@@ -16,6 +16,7 @@ use crate::{
         tree::{SET_ASIDE_DIRECTORY, Tree},
     },
     proto::{InstallDataRequest, InstallDataResponse, Outcome},
+    state::set_aside,
     system::account,
 };
 
@@ -44,6 +45,9 @@ pub(crate) fn install(
             Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {
                 let size = built.subdirectory(MEMBER)?.size_bytes()?;
                 response.previous_path = make_room(root, &staging, &target.data_path, size)?;
+                if !response.previous_path.is_empty() {
+                    set_aside::record(root, &target.owner, &response.previous_path, operator)?;
+                }
                 copy(&built, MEMBER, &data, Some(ids))?;
             }
             moved => moved.map_err(|error| Failed::io("writing", data.path(), &error))?,
@@ -95,7 +99,7 @@ fn make_room(
     if disk_space::free_bytes(&root.at(data_path)) >= size_bytes + 2 * WAL_BYTES {
         return Ok(String::new());
     }
-    let newest = list_set_aside(root, data_path).into_iter().next();
+    let newest = set_aside::list(root, data_path).into_iter().next();
     let Some((_, name)) = newest.as_ref().and_then(|path| path.rsplit_once('/')) else {
         return Ok(String::new());
     };

@@ -12,7 +12,6 @@ use formats::digest::sha256;
 use super::response;
 use crate::{
     disk_space,
-    etcd::copies::OTHER_PLACES,
     failure::Failed,
     files::{
         atomic,
@@ -20,6 +19,7 @@ use crate::{
         tree::{SET_ASIDE_DIRECTORY, Tree},
     },
     proto::{self, Outcome, RestoreResponse, failure::Kind},
+    state::set_aside::OTHER_PLACES,
     state::{
         ledger::{ItemKind, Ledger, Ownership},
         lock,

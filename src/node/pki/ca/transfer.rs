@@ -8,7 +8,7 @@ use std::{
     fs::{self, DirBuilder},
     io::Read as _,
     os::unix::fs::DirBuilderExt,
-    path::{Path, PathBuf},
+    path::Path,
 };
 
 use formats::pki::{ca::Part, pem};
@@ -115,7 +115,7 @@ pub(crate) fn place(
     initialise::track(root, &place, owner, false, operator)?;
     let service = permissions::group(root, directory);
     permissions::create_directories(&place, service)?;
-    let kept = replaced_files_directory(root, directory);
+    let kept = replaced_files_directory(directory);
     let mut outcome = Outcome::NotNeeded;
     // ca.json is rendered on this host, and the ledger has its hash.
     for (name, mode) in FILES.into_iter().filter(|(name, _)| *name != super::CONFIGURATION) {
@@ -130,7 +130,8 @@ pub(crate) fn place(
             }
             // The register changes with every cluster, and its old version is not worth keeping.
             if name != REGISTER {
-                preserve(&path, &kept.join(name))?;
+                preserve(&path, &root.at(&kept).join(name))?;
+                crate::state::set_aside::record(root, &request.owner, &kept, operator)?;
             }
         }
         atomic::write(&path, content.expose(), permissions::ids(mode, service), mode)?;
@@ -140,10 +141,10 @@ pub(crate) fn place(
 }
 
 /// The directory for replaced files, beside those of deleted CAs.
-fn replaced_files_directory(root: &Root, directory: &str) -> PathBuf {
+fn replaced_files_directory(directory: &str) -> String {
     let (parent, name) = directory.rsplit_once('/').unwrap_or_default();
     let time = clock::stamp(clock::now_ms());
-    root.at(&format!("{parent}/deleted/{name}-{time}"))
+    format!("{parent}/deleted/{name}-{time}")
 }
 
 /// Hard-links a file into a root-only directory before it is replaced, because it may be the last
