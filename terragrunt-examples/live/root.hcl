@@ -19,7 +19,7 @@ locals {
 
   unit      = trimprefix(get_terragrunt_dir(), "${local.live}/")
   is_etcd   = startswith(local.unit, "etcd/")
-  files     = concat(["state", "ssh"], local.is_etcd ? ["etcd", local.unit] : ["clusters", "install-schematic", "proxmox"])
+  files     = concat(["state", "ssh"], local.is_etcd ? ["etcd"] : ["clusters", "proxmox"])
   overrides = flatten([for file in local.files : lookup(local.environment.notes, file, [])])
 
   # A local that its own file refers to is a helper. A missing or invalid file fails only the units that use it.

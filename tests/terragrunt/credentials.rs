@@ -10,7 +10,7 @@ use crate::tree::Tree;
 fn an_endpoint_without_a_login_stops_only_units_that_use_it() -> Outcome {
     let mut tree = Tree::new()?;
     tree.unset("PROXMOX_VE_API_TOKEN");
-    tree.set("ETCD_HOSTS", "127.0.0.1");
+    tree.set_hosts("127.0.0.1")?;
     let plan = tree.terragrunt("etcd/ca", &["plan"])?;
     assert!(!plan.text.contains("api_token"), "{plan}");
     let plan = tree.terragrunt("artifacts/registry", &["plan"])?;
@@ -25,7 +25,7 @@ fn only_a_unit_that_needs_the_token_decrypts_it() -> Outcome {
     tree.pretend_artifacts()?;
     let encrypted = Path::new(env!("CARGO_MANIFEST_DIR")).join("terragrunt/sops");
     fs::copy(encrypted.join("credentials.sops.yaml"), tree.live("common/credentials.sops.yaml"))?;
-    tree.set("ETCD_HOSTS", "127.0.0.1");
+    tree.set_hosts("127.0.0.1")?;
     let decrypts = |tree: &Tree, unit: &str| -> Result<bool, Box<dyn Error>> {
         Ok(tree.terragrunt(unit, &["plan"])?.text.contains("sops_decrypt_file"))
     };

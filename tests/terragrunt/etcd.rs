@@ -12,7 +12,7 @@ use serde_json::json;
 use tests::{Outcome, Site, cluster::Member, page::code};
 
 use crate::{
-    tree::{Tree, copy},
+    tree::{Tree, copy, nodes},
     values::inputs,
 };
 
@@ -25,27 +25,27 @@ pub(crate) const RECIPIENT: &str = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zm
 /// A tree for plans that are refused. The provider would refuse this address too, without
 /// connecting.
 fn without_hosts() -> Result<Tree, Box<dyn Error>> {
-    let mut tree = Tree::new()?;
-    tree.set("ETCD_HOSTS", "127.0.0.1");
+    let tree = Tree::new()?;
+    tree.set_hosts("127.0.0.1")?;
     Ok(tree)
 }
 
 /// Such a tree with a bucket, restore tests and shared access keys.
 pub(crate) fn with_shared_keys() -> Result<Tree, Box<dyn Error>> {
-    let mut tree = without_hosts()?;
+    let tree = without_hosts()?;
     tree.pretend("etcd/ca", &json!({"issuer": {"name": "main"}}))?;
-    for (name, value) in [
-        ("ETCD_BACKUP_RECIPIENTS", RECIPIENT),
-        ("ETCD_CA_BACKUP_RECIPIENTS", RECIPIENT),
-        ("ETCD_BACKUP_BUCKET", "acme"),
-        ("ETCD_BACKUP_PREFIX", "prod"),
-        ("ETCD_RESTORE_TEST", "true"),
-        ("ETCD_BACKUP_ACCESS_KEY_ID", "shared-upload"),
-        ("ETCD_RETENTION_ACCESS_KEY_ID", "shared-retention"),
-        ("ETCD_RESTORE_TEST_ACCESS_KEY_ID", "shared-restore-test"),
-    ] {
-        tree.set(name, value);
-    }
+    let s3 = json!({
+        "bucket": "acme", "region": "eu-central-1", "prefix": "prod",
+        "access_key_id": "shared-upload",
+    });
+    let backup = json!({
+        "recipients": [RECIPIENT],
+        "s3": s3,
+        "retention": {"access_key_id": "shared-retention"},
+        "rehearsal": {"access_key_id": "shared-restore-test"},
+    });
+    tree.share("backup", backup)?;
+    tree.share("ca_backup.recipients", [RECIPIENT])?;
     Ok(tree)
 }
 
@@ -104,11 +104,23 @@ fn the_restore_of_lost_clusters_changes_with_the_hosts_and_has_no_trigger() -> O
         Ok(())
     };
     expect(&tree, &["1"], "127.0.0.1")?;
-    tree.set("ETCD_HOSTS", "127.0.0.2,127.0.0.3");
+    tree.set_hosts("127.0.0.2,127.0.0.3")?;
     expect(&tree, &["1", "2"], "127.0.0.2, 127.0.0.3")?;
     let nodes = r#"nodes = { a = { host = "127.0.0.2", machine = "vm-7" } }"#;
     fs::write(tree.live("etcd/k8s/cluster.hcl"), format!("locals {{\n{nodes}\n}}\n"))?;
     expect(&tree, &["a"], "127.0.0.2 (vm-7)")
+}
+
+#[test]
+fn a_removed_variable_is_refused_with_its_setting() -> Outcome {
+    let mut tree = without_hosts()?;
+    tree.set("ETCD_HOSTS", "127.0.0.1");
+    let plan = tree.terragrunt("etcd/k8s", &["plan", "-no-color"])?;
+    assert_ne!(plan.code, 0, "{plan}");
+    plan.expect_output(
+        "ETCD_HOSTS is no longer supported. Unset it, and set nodes in common/etcd.hcl",
+    );
+    Ok(())
 }
 
 #[test]
@@ -151,7 +163,7 @@ fn prepared(name: &str) -> Result<(Site, Tree), Box<dyn Error>> {
     let site = Site::new(name, vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
     let mut tree = Tree::new()?;
     let addresses = site.hosts().iter().map(|host| host.address().to_string());
-    tree.set("ETCD_HOSTS", &addresses.collect::<Vec<_>>().join(","));
+    tree.set_hosts(&addresses.collect::<Vec<_>>().join(","))?;
     let archives = site.archives().display().to_string();
     tree.set("ETCD_DOWNLOAD_MIRROR", &archives);
     let known = format!("{archives}/SHA256SUMS");
@@ -165,9 +177,11 @@ fn creates_and_destroys_a_ca_and_three_clusters() -> Outcome {
     let (site, mut tree) = prepared("terragrunt")?;
     let first = &site.hosts()[0];
 
-    tree.set("ETCD_BACKUP_RECIPIENTS", RECIPIENT);
+    tree.share("backup.recipients", [RECIPIENT])?;
     let second = &site.hosts()[1];
-    tree.set("ETCD_API_SERVERS", &second.address().to_string());
+    let api_servers =
+        format!("locals {{\napi_servers = {}\n", nodes(&second.address().to_string()));
+    tree.edit("etcd/k8s/cluster.hcl", "locals {\n", &api_servers)?;
 
     let plan = tree.all("etcd", &["plan", "-no-color"])?;
     plan.expect_ok();
@@ -188,7 +202,7 @@ fn creates_and_destroys_a_ca_and_three_clusters() -> Outcome {
     let status = config.etcdctl(&["auth", "status"])?;
     assert!(status.contains("Authentication Status: true"), "{status}");
     // A timer may have fired since the first backups.
-    let list = "cd /var/lib/etcd/backups && ls */*/*/*.db.age | cut -d/ -f1 | uniq";
+    let list = "cd /var/backups/etcd && ls */*/*/*.db.age | cut -d/ -f1 | uniq";
     assert_eq!(first.root_text(&["sh", "-c", list])?, "config\nevents\nk8s");
     let calendars = first.root_text(&[
         "sh",

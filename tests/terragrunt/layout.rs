@@ -164,8 +164,8 @@ fn units_pass_on_what_modules_ask_for() -> Outcome {
 
 #[test]
 fn one_setting_selects_the_image_builder() -> Outcome {
-    let mut tree = Tree::new()?;
-    tree.set("TALOS_BUILD_HOST", "10.0.0.5");
+    let tree = Tree::new()?;
+    tree.set_schematic("build_host", "10.0.0.5")?;
     let schematic = "common/install-schematic.hcl";
     let inputs = |tree: &Tree| -> Result<Json, Box<dyn std::error::Error>> {
         Ok(tree.json("artifacts/images", &["render", "--format", "json"])?["inputs"].clone())

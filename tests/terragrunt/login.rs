@@ -32,8 +32,8 @@ fn every_ssh_setting_is_passed_on_or_refused_as_a_secret() -> Outcome {
 
 #[test]
 fn a_secret_or_an_unknown_setting_is_refused_with_its_file() -> Outcome {
-    let mut tree = Tree::new()?;
-    tree.set("ETCD_HOSTS", "127.0.0.1");
+    let tree = Tree::new()?;
+    tree.set_hosts("127.0.0.1")?;
     for (file, unit, line, error) in [
         ("ssh", "etcd/ca", "bastoin = 1", "bastoin is not supported"),
         ("ssh", "artifacts/images", "passphrase = \"hunter2\"", "Export ETCD_SSH_PASSPHRASE"),
@@ -71,7 +71,7 @@ fn a_saved_plan_is_applied_with_the_login_of_the_apply_through_a_bastion() -> Ou
     let [host, bastion] = site.hosts() else { return Err("two hosts".into()) };
     let mut tree = Tree::new()?;
     let archives = site.archives().display().to_string();
-    tree.set("ETCD_HOSTS", &host.address().to_string());
+    tree.set_hosts(&host.address().to_string())?;
     tree.set("ETCD_DOWNLOAD_MIRROR", &archives);
     tree.set("ETCD_DOWNLOAD_SHA256SUMS", &format!("{archives}/SHA256SUMS"));
     tree.log_in(host);

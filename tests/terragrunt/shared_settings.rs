@@ -81,7 +81,7 @@ fn maps_merge_and_lists_replace_in_both_halves() -> Outcome {
 #[test]
 fn a_shared_file_may_have_helpers_but_no_misspelt_setting() -> Outcome {
     let mut tree = Tree::new()?;
-    tree.set("ETCD_HOSTS", "127.0.0.1");
+    tree.set_hosts("127.0.0.1")?;
     tree.set("TF_VAR_of_another_tool", "1");
     add(&tree, "common/etcd.hcl", "datacenter = 1")?;
     add(

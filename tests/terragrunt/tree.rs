@@ -55,7 +55,7 @@ impl Tree {
         let own = tree.directory.path().display().to_string();
         tree.set("HOME", &own);
         // The examples default to the public factory.
-        tree.set("TALOS_FACTORY_URL", "https://factory.test");
+        tree.set_factory("https://factory.test")?;
         tree.set("PROXMOX_VE_ENDPOINT", "https://pve01.test:8006");
         tree.set("PROXMOX_VE_API_TOKEN", "terraform@pve!live=00000000-0000-0000-0000-000000000000");
         Ok(tree)
@@ -69,6 +69,7 @@ impl Tree {
         let examples = sources.join("terragrunt-examples");
         replace(&tree.live(""), &examples.join("live"))?;
         replace(&tree.module(""), &examples.join("modules"))?;
+        tree.set_factory("https://factory.test")?;
         Ok(tree)
     }
 
@@ -93,6 +94,46 @@ impl Tree {
     /// Sets a variable for all later runs.
     pub(crate) fn set(&mut self, name: &str, value: &str) {
         self.environment.push((name.to_owned(), value.to_owned()));
+    }
+
+    /// Sets a value in `common/etcd.hcl`, such as `backup.s3.bucket`. Null removes it.
+    pub(crate) fn share(&self, path: &str, value: impl Into<Json>) -> Result<(), Box<dyn Error>> {
+        const MARK: &str = " # written by the test";
+        let (file, value) = (self.live("common/etcd.hcl"), value.into());
+        let mut names: Vec<&str> = path.split('.').collect();
+        let start = format!("{} = ", names[0]);
+        let mut settings = json!({});
+        let mut rest = String::new();
+        for line in fs::read_to_string(&file)?.lines() {
+            match line.strip_prefix(&start).and_then(|line| line.strip_suffix(MARK)) {
+                Some(text) => settings[names[0]] = serde_json::from_str(text)?,
+                None => rest.extend([line, "\n"]),
+            }
+        }
+        let (top, last) = (names[0], names.pop().ok_or("a name")?);
+        let parent = names.iter().fold(&mut settings, |parent, name| &mut parent[name]);
+        parent[last] = value;
+        parent.as_object_mut().ok_or("an object")?.retain(|_, value| !value.is_null());
+        let rest = rest.replacen(&format!("\n  {top} = "), &format!("\n  example_{top} = "), 1);
+        let line = format!("locals {{\n{start}{}{MARK}\n", settings[top]);
+        Ok(fs::write(file, rest.replacen("locals {\n", &line, 1))?)
+    }
+
+    /// Sets the shared `nodes` to these comma-separated hosts.
+    pub(crate) fn set_hosts(&self, hosts: &str) -> Result<(), Box<dyn Error>> {
+        self.share("nodes", nodes(hosts))
+    }
+
+    pub(crate) fn set_factory(&self, url: &str) -> Result<(), Box<dyn Error>> {
+        self.set_schematic("factory_url", url)
+    }
+
+    /// Replaces a string in `common/install-schematic.hcl`.
+    pub(crate) fn set_schematic(&self, name: &str, value: &str) -> Result<(), Box<dyn Error>> {
+        const FILE: &str = "common/install-schematic.hcl";
+        let text = fs::read_to_string(self.live(FILE))?;
+        let line = text.lines().find(|line| line.starts_with(&format!("  {name} ")));
+        self.edit(FILE, line.ok_or("the setting")?, &format!("  {name} = {value:?}"))
     }
 
     /// Lets units keep their state in a bucket.
@@ -343,4 +384,12 @@ pub(crate) fn files(directory: &Path) -> Result<Vec<String>, Box<dyn Error>> {
     walk(directory, directory, &mut found)?;
     found.sort();
     Ok(found)
+}
+
+/// The value of `nodes` for these comma-separated hosts.
+pub(crate) fn nodes(hosts: &str) -> Json {
+    (1..)
+        .zip(hosts.split(','))
+        .map(|(key, host)| (format!("{key}"), json!({"host": host})))
+        .collect()
 }

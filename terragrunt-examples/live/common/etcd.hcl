@@ -19,6 +19,9 @@ locals {
   #   s3         = { bucket = "acme-etcd", region = "eu-central-1" }
   # }
 
+  # Without a bucket, they are stored here. `kubeadm reset` empties /var/lib/etcd, so keep them outside it.
+  backup_directory = "/var/backups/etcd"
+
   # The CA's keys go to the same bucket, encrypted for other recipients.
   # ca_backup = { recipients = ["age1..."] }
 

@@ -9,7 +9,7 @@ terraform {
 
 resource "etcd_step_ca" "this" {
   name                = local.ca.name
-  nodes               = local.nodes
+  nodes               = local.ca.nodes
   active_node         = coalesce(local.ca.active_node, "1")
   standbys_renew      = local.ca.standbys_renew
   certificate_domain  = local.ca.certificate_domain

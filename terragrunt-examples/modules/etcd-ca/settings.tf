@@ -68,3 +68,7 @@ locals {
     timeouts                = var.timeouts
   }
 }
+
+locals {
+  deletion_protection = coalesce(var.deletion_protection, lookup(local.settings, "deletion_protection", true))
+}

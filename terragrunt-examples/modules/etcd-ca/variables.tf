@@ -10,6 +10,10 @@ variable "nodes" {
   description = "The CA's hosts by node key, in the format of the resource's nodes attribute. Required without settings."
   type        = any
   default     = null
+  validation {
+    condition     = var.nodes != null || var.settings != null
+    error_message = "Set nodes, such as { \"1\" = { host = \"10.0.1.10\" } }. The variable hosts no longer exists."
+  }
 }
 
 variable "active_node" {

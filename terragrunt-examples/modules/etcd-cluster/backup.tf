@@ -43,28 +43,19 @@ variable "backup_schedule" {
   default     = null
 }
 
-locals {
-  # A call that was valid in version 0.2.2 must plan no change, so its backups stay uncompressed.
-  is_released_backup = (
-    local.backup_key == null &&
-    length(setsubtract(try(keys(local.backup), []), ["recipients", "kms_key_id", "s3", "directory", "schedule"])) == 0 &&
-    length(setsubtract(try(keys(local.backup.s3), []), ["bucket", "prefix", "region", "endpoint"])) == 0
-  )
-}
-
 resource "etcd_backup_schedule" "this" {
   count = local.backup == null ? 0 : 1
 
   cluster             = etcd_cluster.this.cluster
   name                = try(coalesce(local.backup.name), local.cluster.name)
-  nodes               = [local.nodes, try(local.backup.nodes, null)][try(local.backup.nodes == null, true) ? 0 : 1]
+  nodes               = [local.cluster.nodes, try(local.backup.nodes, null)][try(local.backup.nodes == null, true) ? 0 : 1]
   enabled             = try(local.backup.enabled, null)
   schedule            = try(coalesce(local.backup_schedule, try(local.backup.schedule, null)), null)
   recipients          = try(local.backup.recipients, null)
   kms_key_id          = try(coalesce(local.backup.kms_key_id), can(local.backup.recipients[0]) || can(keys(local.backup.passphrase)) ? null : one(etcd_backup_key.this[*].arn))
   kms_region          = try(local.backup.kms_region, null)
   kms_endpoint        = try(local.backup.kms_endpoint, null)
-  compression         = try(coalesce(local.backup.compression), local.is_released_backup ? null : "zstd")
+  compression         = try(coalesce(local.backup.compression), "zstd")
   directory           = try(local.backup.directory, null)
   secrets_version     = try(local.backup.secrets_version, null)
   deletion_protection = coalesce(try(local.backup.deletion_protection, null), local.deletion_protection)

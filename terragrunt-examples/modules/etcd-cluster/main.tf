@@ -17,16 +17,14 @@ resource "etcd_cluster" "this" {
   version                   = local.cluster.etcd_version
   issuer                    = var.issuer
   issuer_password           = var.issuer_password
-  nodes                     = local.nodes
+  nodes                     = local.cluster.nodes
   client_port               = local.cluster.client_port
   peer_port                 = local.cluster.peer_port
   metrics_port              = local.cluster.metrics_port
   client_address            = local.cluster.client_address
   metrics_address           = local.cluster.metrics_address
   http_gateway              = local.cluster.http_gateway
-  password_only_clients     = local.cluster.password_only_clients
   certificate_revocation    = local.cluster.certificate_revocation
-  verify_client_name        = local.cluster.verify_client_name
   certificate_dir           = local.cluster.certificate_dir
   config_dir                = local.cluster.config_dir
   bin_dir                   = local.cluster.bin_dir

@@ -77,7 +77,6 @@ locals {
     metrics_port              = var.metrics_port
     name                      = var.name
     nodes                     = var.nodes
-    password_only_clients     = var.password_only_clients
     peer_port                 = var.peer_port
     plaintext_client_port     = var.plaintext_client_port
     quota_backend_bytes       = var.quota_backend_bytes
@@ -96,7 +95,10 @@ locals {
     timeouts                  = var.timeouts
     trusted_roots             = var.trusted_roots
     user                      = var.user
-    verify_client_name        = var.verify_client_name
     wal_dir                   = var.wal_dir
   }
+}
+
+locals {
+  deletion_protection = coalesce(var.deletion_protection, lookup(local.settings, "deletion_protection", true))
 }

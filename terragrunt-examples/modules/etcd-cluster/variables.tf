@@ -26,6 +26,10 @@ variable "nodes" {
   description = "The members' hosts by node key, in the format of the resource's nodes attribute. Required without settings."
   type        = any
   default     = null
+  validation {
+    condition     = var.nodes != null || var.settings != null
+    error_message = "Set nodes, such as { \"1\" = { host = \"10.0.1.10\" } }. The variable hosts no longer exists."
+  }
 }
 
 variable "api_servers" {
@@ -76,12 +80,6 @@ variable "http_gateway" {
   default     = null
 }
 
-variable "password_only_clients" {
-  description = "Deprecated: use client_admission. Whether clients log in with only a password, which requires authentication. If null, they need a certificate."
-  type        = bool
-  default     = null
-}
-
 variable "certificate_revocation" {
   description = "Whether members reject revoked client certificates. If null, they do not."
   type        = bool
@@ -115,12 +113,6 @@ variable "config_dir" {
 variable "certificate_dir" {
   description = "Directory for the members' certificates and keys, and the link `root_ca.crt`. All users can list it. If null, `/etc/etcd/ssl`."
   type        = string
-  default     = null
-}
-
-variable "verify_client_name" {
-  description = "Deprecated: use client_admission. Whether a client certificate must contain the cluster's client name. If null, it must."
-  type        = bool
   default     = null
 }
 

@@ -127,7 +127,7 @@ locals {
     "quota_backend_bytes", "auto_compaction_mode", "auto_compaction_retention", "extra_options", "deletion_protection",
     "delete_data", "forget_unreachable", "read_only_user", "timeouts", "backup", "backup_schedule", "restore",
     "join_endpoints", "clients_moved", "plaintext_client_port",
-    "converge", "retire", "accept_losses", "take_over_credentials", "verify_client_name", "certificate_dir", "config_dir", "bin_dir", "certificate_domain", "client_admission", "trusted_roots", "restart_trigger", "admin_user", "password_only_clients",
+    "converge", "retire", "accept_losses", "take_over_credentials", "certificate_dir", "config_dir", "bin_dir", "certificate_domain", "client_admission", "trusted_roots", "restart_trigger", "admin_user",
     "final_snapshot", "backup_key", "rbac", "client_certificates", "signed_certificates", "snapshot",
   ]
 }

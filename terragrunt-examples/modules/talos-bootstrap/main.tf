@@ -71,7 +71,7 @@ resource "talos_machine_configuration_apply" "node" {
 
     precondition {
       condition     = local.keeps_addresses || each.key != local.first
-      error_message = "The nodes have etcd on ${join(", ", local.etcd_subnets.applied)}, and these configurations would move it, which loses the quorum. Nothing was changed. Regenerate them in config with `terragrunt apply -var 'previous_outputs={}' -var ${startswith(try(local.etcd_subnets.applied[0], ""), "fd00:255:") ? "frr=true" : "bgp=false"}`."
+      error_message = "The nodes have etcd on ${join(", ", local.etcd_subnets.applied)}, and these configurations would move it, which loses the quorum. Nothing was changed. ${startswith(try(local.etcd_subnets.applied[0], ""), "fd00:255:") ? "Restore the earlier state of config, which keeps them on the loopbacks." : "Regenerate them in config with `terragrunt apply -var 'previous_outputs={}' -var bgp=false`."}"
     }
 
     # ignore_changes does not cover an attribute that a newer provider computes. Its update would send the first

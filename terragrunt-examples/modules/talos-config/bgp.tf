@@ -17,26 +17,25 @@ locals {
   # Patches append to these lists, so their first elements are this module's.
   had_bgp          = try(local.sample.machine.network.interfaces[0].routes[0].metric == local.fallback_metric, false)
   had_mesh_address = try(startswith(local.sample.machine.network.interfaces[1].addresses[0], trimsuffix(module.plan.network.mesh_ipv6, "/64")), false)
-  had_loopbacks = contains(
+  uses_loopbacks = contains(
     [try(local.sample.cluster.etcd.advertisedSubnets[0], ""), try(local.sample.machine.kubelet.nodeIP.validSubnets[0], "")],
     module.plan.network.loopbacks,
   )
 
-  # "numbered" peers with the gateway's address. "unnumbered" is the peering of the deprecated variable frr: it accepts any
+  # "numbered" peers with the gateway's address. "unnumbered" remains only in existing clusters: it accepts any
   # neighbour on the interface, so several nodes on one VNet peer with each other.
   has_mesh         = local.network.use_sdn && local.network.ipv6
   previous_peering = !local.had_bgp ? "none" : local.had_mesh_address ? "numbered" : "unnumbered"
-  first_peering    = var.frr ? "unnumbered" : local.cluster.installer_has_frr == true && local.has_mesh ? "numbered" : "none"
+  first_peering    = local.cluster.installer_has_frr == true && local.has_mesh ? "numbered" : "none"
   peering          = local.cluster.bgp != null ? (local.cluster.bgp ? "numbered" : "none") : local.exists ? local.previous_peering : local.first_peering
   has_bgp          = local.peering != "none"
 
-  uses_loopbacks = local.exists ? local.had_loopbacks : var.frr
-  node_networks  = local.uses_loopbacks ? [module.plan.network.loopbacks] : slice([module.plan.network.public_ipv6, module.plan.network.public_ipv4], local.first_family, 2)
+  node_networks = local.uses_loopbacks ? [module.plan.network.loopbacks] : slice([module.plan.network.public_ipv6, module.plan.network.public_ipv4], local.first_family, 2)
 
   or_disable = local.uses_loopbacks ? "" : ", or set bgp = false"
   address_refusal = try(compact([
-    local.uses_loopbacks && !local.has_bgp && (local.had_bgp || !local.exists) ? "The etcd members of this cluster reach each other only through BGP, so it cannot be disabled. Remove bgp = false." : "",
-    local.has_bgp && !local.has_mesh && !var.frr ? "This cluster runs BGP, which needs the mesh network and IPv6. Set network.use_sdn and network.ipv6 to true${local.or_disable}." : "",
+    local.uses_loopbacks && !local.has_bgp && local.had_bgp ? "The etcd members of this cluster reach each other only through BGP, so it cannot be disabled. Remove bgp = false." : "",
+    local.has_bgp && !local.has_mesh ? "This cluster runs BGP, which needs the mesh network and IPv6. Set network.use_sdn and network.ipv6 to true${local.or_disable}." : "",
     local.has_bgp && local.cluster.installer_has_frr == false ? "This cluster runs BGP, but the shared installer has no FRR. Use mode imager, pin an installer with FRR in artifact_overrides${local.or_disable}." : "",
   ])[0], null)
 

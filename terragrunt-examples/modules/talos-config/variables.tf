@@ -105,16 +105,6 @@ variable "shared_talos_version" {
   default     = null
 }
 
-variable "frr" {
-  description = "Deprecated: use bgp. Runs unnumbered BGP, and puts etcd and the kubelet on the loopbacks. Keep it for a cluster that was created with it, unless you pass previous_outputs."
-  type        = bool
-  default     = false
-  validation {
-    condition     = !var.frr || local.network.ipv6
-    error_message = "frr is true, but the cluster uses only IPv4. BGP peers over IPv6 link-local addresses and advertises IPv6 loopbacks. Set frr = false."
-  }
-}
-
 variable "bgp" {
   description = "Whether the nodes peer with the gateway of the mesh network. The installer must include FRR. If null, an existing cluster keeps its peering, and a new one follows installer_has_frr."
   type        = bool
@@ -135,9 +125,8 @@ variable "installer_has_frr" {
 }
 
 variable "previous_outputs" {
-  description = "What `tofu output -json` prints for this module's state. With it, an existing cluster keeps its peering, and a change of its addresses is refused."
+  description = "What `tofu output -json` prints for this module's state, or {} for a new cluster. With it, an existing cluster keeps its peering and its addresses."
   type        = any
-  default     = {}
   sensitive   = true
 }
 

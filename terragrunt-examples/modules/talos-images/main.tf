@@ -53,9 +53,7 @@ resource "talos_artifact" "this" {
 }
 
 locals {
-  # Earlier trees pinned the extensions of Talos 1.11, and did not say so.
-  has_first_pins = anytrue([for image in var.system_extensions : strcontains(image, "qemu-guest-agent:10.0.2@sha256:9720300de005")])
-  pinned_for     = coalesce(var.system_extensions_version, local.has_first_pins ? "v1.11" : var.talos_version)
+  pinned_for = coalesce(var.system_extensions_version, var.talos_version)
 }
 
 check "extensions" {

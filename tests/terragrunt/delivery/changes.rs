@@ -10,9 +10,7 @@ use crate::tree::Tree;
 #[test]
 fn a_destroy_a_warning_and_an_error_are_never_hidden() -> Outcome {
     let mut tree = Tree::new()?;
-    for name in ["TALOS_FACTORY_URL", "PROXMOX_VE_ENDPOINT"] {
-        tree.unset(name);
-    }
+    tree.unset("PROXMOX_VE_ENDPOINT");
     add_unit(&tree, "text")?;
     let main = tree.live(UNIT).join("main.tf");
     let resource =

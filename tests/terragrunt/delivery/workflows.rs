@@ -159,16 +159,15 @@ mod soak {
         let hosts: Vec<_> = site.hosts().iter().map(|host| host.address().to_string()).collect();
         let archives = site.archives().display().to_string();
         for (name, value) in [
-            ("ETCD_HOSTS", &*hosts.join(",")),
             ("ETCD_DOWNLOAD_MIRROR", &archives),
             ("ETCD_DOWNLOAD_SHA256SUMS", &format!("{archives}/SHA256SUMS")),
-            ("ETCD_BACKUP_RECIPIENTS", RECIPIENT),
-            ("ETCD_BACKUP_BUCKET", bucket.name()),
-            ("ETCD_BACKUP_ENDPOINT", &bucket.endpoint()),
-            ("ETCD_BACKUP_ACCESS_KEY_ID", bucket::KEY),
         ] {
             tree.set(name, value);
         }
+        tree.set_hosts(&hosts.join(","))?;
+        let (name, endpoint) = (bucket.name(), bucket.endpoint());
+        let s3 = json!({"bucket": name, "endpoint": endpoint, "access_key_id": bucket::KEY});
+        tree.share("backup", json!({"recipients": [RECIPIENT], "s3": s3}))?;
         tree.keep_state_in(&bucket);
         tree.log_in(&site.hosts()[0]);
         tree.edit("common/etcd.hcl", "# read_only_user", "read_only_user")?;

@@ -67,7 +67,7 @@ fn a_ca_with_its_own_bucket_inherits_nothing_of_the_shared_one() -> Outcome {
 
 #[test]
 fn the_shared_file_serves_only_the_blocks_with_its_access_key() -> Outcome {
-    let mut tree = with_shared_keys()?;
+    let tree = with_shared_keys()?;
     let nodes = r#"nodes = { 1 = { host = "127.0.0.1", port = 1, address = "192.0.2.1" } }"#;
     let settings = format!("locals {{\n{nodes}\nbackup = {{ {nodes} }}");
     tree.edit("etcd/ca/ca.hcl", "locals {", &settings)?;
@@ -89,7 +89,7 @@ fn the_shared_file_serves_only_the_blocks_with_its_access_key() -> Outcome {
     // The CA has no retention block.
     share(&tree, r#"secret_access_keys = { shared-upload = "a", shared-retention = "b" }"#)?;
     assert!(!lacks_secret(&tree)?);
-    tree.set("ETCD_BACKUP_ACCESS_KEY_ID", "own");
+    tree.share("backup.s3.access_key_id", "own")?;
     assert!(lacks_secret(&tree)?);
 
     share(&tree, "backup_secrets = {}")?;

@@ -19,11 +19,8 @@ pub(super) fn add_units(tree: &Tree, adapt: impl Fn(&str) -> String) -> Outcome 
 #[test]
 fn a_drill_gets_no_key_url_host_or_ca_of_production() -> Outcome {
     let mut tree = with_shared_keys()?;
-    tree.edit(
-        "common/etcd.hcl",
-        "locals {\n",
-        "locals {\napi_servers = local.nodes\nbackup = { ping = {} }\n",
-    )?;
+    tree.share("api_servers", crate::tree::nodes("127.0.0.1"))?;
+    tree.share("backup.ping", json!({}))?;
     // It would declare the nodes of the original lost.
     tree.set("ETCD_RESTORE_LOST", "true");
     let production = inputs(&tree, "etcd/k8s")?;

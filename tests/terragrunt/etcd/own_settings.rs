@@ -23,11 +23,11 @@ pub(super) fn add_own_ca(tree: &Tree) -> Outcome {
 
 /// A tree with a bucket, and KMS keys for the clusters and the CA.
 fn with_kms() -> Result<Tree, Box<dyn Error>> {
-    let mut tree = without_hosts()?;
+    let tree = without_hosts()?;
     tree.pretend("etcd/ca", &json!({"issuer": {"name": "main"}}))?;
-    tree.set("ETCD_BACKUP_BUCKET", "acme");
-    tree.set("ETCD_BACKUP_KMS_KEY_ID", "alias/clusters");
-    tree.set("ETCD_CA_BACKUP_KMS_KEY_ID", "alias/ca");
+    tree.share("backup.s3", json!({"bucket": "acme", "region": "eu-central-1"}))?;
+    tree.share("backup.kms_key_id", "alias/clusters")?;
+    tree.share("ca_backup.kms_key_id", "alias/ca")?;
     Ok(tree)
 }
 
@@ -39,9 +39,9 @@ fn expect_refusal(tree: &Tree, unit: &str, error: &str) -> Outcome {
 }
 
 #[test]
-fn kms_variables_reach_backups_restore_tests_and_restores() -> Outcome {
+fn kms_settings_reach_backups_restore_tests_and_restores() -> Outcome {
     let mut tree = with_kms()?;
-    tree.set("ETCD_RESTORE_TEST", "true");
+    tree.share("backup.rehearsal", json!({}))?;
     let k8s = inputs(&tree, "etcd/k8s")?;
     for block in ["backup", "final_snapshot"] {
         assert_eq!(k8s[block]["kms_key_id"], "alias/clusters", "{k8s}");
@@ -51,15 +51,15 @@ fn kms_variables_reach_backups_restore_tests_and_restores() -> Outcome {
     assert!(k8s["backup"]["rehearsal"].is_object(), "{k8s}");
     assert_eq!(k8s["backup"]["secrets_version"], Json::Null, "{k8s}");
 
-    tree.set("ETCD_RESTORE_TEST_KMS_ACCESS_KEY_ID", "TEST");
+    tree.share("backup.rehearsal.kms_credentials.access_key_id", "TEST")?;
     let k8s = inputs(&tree, "etcd/k8s")?;
     let credentials = &k8s["backup"]["rehearsal"]["kms_credentials"];
     assert_eq!(credentials["access_key_id"], "TEST", "{k8s}");
     assert_eq!(k8s["backup"]["secrets_version"], 1, "{k8s}");
 
-    tree.set("ETCD_BACKUP_KMS_ENDPOINT", KMS);
-    tree.set("ETCD_BACKUP_KMS_ACCESS_KEY_ID", "HOSTS");
-    tree.set("ETCD_RESTORE_KMS_ACCESS_KEY_ID", "RESTORE");
+    tree.share("backup.kms_endpoint", KMS)?;
+    tree.share("backup.kms_credentials.access_key_id", "HOSTS")?;
+    tree.share("restore_kms.kms_credentials.access_key_id", "RESTORE")?;
     tree.set("ETCD_RESTORE_LOST", "true");
     for (unit, key) in [("etcd/events", "alias/clusters"), ("etcd/ca", "alias/ca")] {
         let found = inputs(&tree, unit)?;
@@ -76,8 +76,8 @@ fn kms_variables_reach_backups_restore_tests_and_restores() -> Outcome {
 
 #[test]
 fn kms_never_gets_the_credentials_of_a_bucket_outside_aws() -> Outcome {
-    let mut tree = with_kms()?;
-    tree.set("ETCD_BACKUP_ENDPOINT", "https://127.0.0.1:1");
+    let tree = with_kms()?;
+    tree.share("backup.s3.endpoint", "https://127.0.0.1:1")?;
     for unit in ["etcd/events", "etcd/ca"] {
         let found = inputs(&tree, unit)?;
         let instance_role = json!({});
@@ -87,21 +87,18 @@ fn kms_never_gets_the_credentials_of_a_bucket_outside_aws() -> Outcome {
 }
 
 #[test]
-fn conflicting_kms_variables_are_refused() -> Outcome {
-    let mut tree = with_kms()?;
-    tree.set("ETCD_BACKUP_RECIPIENTS", RECIPIENT);
+fn conflicting_kms_settings_are_refused() -> Outcome {
+    let tree = with_kms()?;
+    tree.share("backup.recipients", [RECIPIENT])?;
     expect_refusal(&tree, "etcd/k8s", "one kind of encryption")?;
-    tree.set("ETCD_CA_BACKUP_RECIPIENTS", RECIPIENT);
+    tree.share("ca_backup.recipients", [RECIPIENT])?;
     expect_refusal(&tree, "etcd/ca", "one kind of encryption")?;
-    tree.unset("ETCD_CA_BACKUP_RECIPIENTS");
-    tree.set("ETCD_BACKUP_KMS_KEY_ID", "alias/ca");
+    tree.share("ca_backup.recipients", Json::Null)?;
+    tree.share("backup.kms_key_id", "alias/ca")?;
     expect_refusal(&tree, "etcd/ca", "could decrypt the CA's keys")?;
-    tree.unset("ETCD_BACKUP_KMS_KEY_ID");
-    tree.unset("ETCD_BACKUP_BUCKET");
-    expect_refusal(&tree, "etcd/ca", "requires backup.s3.bucket")?;
-    tree.unset("ETCD_CA_BACKUP_KMS_KEY_ID");
-    tree.set("ETCD_BACKUP_KMS_ACCESS_KEY_ID", "HOSTS");
-    expect_refusal(&tree, "etcd/k8s", "requires backup.kms_key_id")
+    tree.share("backup.kms_key_id", Json::Null)?;
+    tree.share("backup.s3", Json::Null)?;
+    expect_refusal(&tree, "etcd/ca", "requires backup.s3.bucket")
 }
 
 #[test]

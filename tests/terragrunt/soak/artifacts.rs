@@ -36,7 +36,7 @@ impl Works {
         tree.set("PROXMOX_VE_ENDPOINT", &proxmox.endpoint("pve01"));
         tree.set("PROXMOX_VE_API_TOKEN", ROOT_TOKEN);
         tree.set("PROXMOX_VE_FINGERPRINT", proxmox.fingerprint("pve01"));
-        tree.set("TALOS_FACTORY_URL", &factory.url());
+        tree.set_factory(&factory.url())?;
         Ok(Self { tree, proxmox, factory, runtime })
     }
 

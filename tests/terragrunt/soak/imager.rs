@@ -42,8 +42,8 @@ impl Shop {
         fs::set_permissions(&engine, fs::Permissions::from_mode(0o755))?;
         let path = std::env::var("PATH").unwrap_or_default();
         tree.set("PATH", &format!("{}:{path}", tree.live("").display()));
-        tree.set("TG_CONTAINER_ENGINE", "podman");
-        tree.set("TALOS_BUILD_HOST", &host.address().to_string());
+        tree.set_schematic("container_engine", "podman")?;
+        tree.set_schematic("build_host", &host.address().to_string())?;
         tree.log_in(host);
         for name in ["installer", "images", "extension"] {
             tree.edit(

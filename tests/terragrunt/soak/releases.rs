@@ -1,4 +1,5 @@
-//! The tree of each earlier release works unchanged with the current modules and provider.
+//! The tree of the last release works with the current modules, an earlier one is refused, and the
+//! upgrade steps change nothing.
 
 use std::fs;
 
@@ -7,8 +8,8 @@ use serde_json::json;
 use tests::Outcome;
 
 use crate::{
-    etcd::with_shared_keys,
-    tree::{Tree, replace},
+    etcd::RECIPIENT,
+    tree::{Tree, nodes, replace},
     values::inputs,
 };
 
@@ -17,108 +18,82 @@ fn upgrade_modules(tree: &Tree) -> Outcome {
     replace(&tree.module(""), &current)
 }
 
-macro_rules! plans {
-    ($($name:ident: $release:literal,)*) => {$(
-        #[test]
-        fn $name() -> Outcome {
-            let tree = Tree::of_release($release)?;
-            upgrade_modules(&tree)?;
-            let plan = tree.all("", &["plan", "-no-color"])?;
-            plan.expect_ok();
-            plan.expect_output("resource \"etcd_cluster\"");
-            plan.expect_output("resource \"talos_artifact\"");
-            Ok(())
-        }
-    )*};
-}
-
-plans! {
-    the_tree_of_v0_plans: "v0",
-    the_tree_of_0_1_0_plans: "0.1.0",
-    the_tree_of_0_2_0_plans: "0.2.0",
-    the_tree_of_0_2_1_plans: "0.2.1",
-    the_tree_of_0_2_2_plans: "0.2.2",
-    the_tree_of_0_3_0_plans: "0.3.0",
-    the_tree_of_0_4_0_plans: "0.4.0",
-    the_tree_of_0_5_0_plans: "0.5.0",
-    the_tree_of_0_6_0_plans: "0.6.0",
-    the_tree_of_0_7_0_plans: "0.7.0",
-}
-
 #[test]
-fn the_networks_firewall_and_machine_configurations_of_0_3_0_do_not_change() -> Outcome {
-    const CONFIG: &str = "clusters/cluster-103/config";
-    let mut tree = Tree::of_release("0.3.0")?;
-    let _proxmox = tree.start_proxmox()?;
-    tree.edit("common/proxmox.hcl", "firewall_enabled = false", "firewall_enabled = true")?;
-    tree.pretend_artifacts()?;
-    tree.all("common", &["apply", "-no-color"])?.expect_ok();
-    let apply = || tree.terragrunt(CONFIG, &["apply", "-auto-approve", "-no-color"]);
-    apply()?.expect_ok();
-    let outputs = || tree.json(CONFIG, &["output", "-json"]);
-    let before = outputs()?["machine_configurations"].clone();
-    assert!(before["value"].is_object(), "the output exists");
-
+fn the_tree_of_0_7_0_plans() -> Outcome {
+    let tree = Tree::of_release("0.7.0")?;
     upgrade_modules(&tree)?;
-    for directory in ["common", CONFIG] {
-        tree.all(directory, &["init"])?.expect_ok();
-    }
-    let plan = tree.all("common", &["plan", "-no-color", "-detailed-exitcode"])?;
-    assert_eq!(plan.code, 0, "{plan}");
-    apply()?.expect_ok();
-    assert!(outputs()?["machine_configurations"] == before);
+    let plan = tree.all("", &["plan", "-no-color"])?;
+    plan.expect_ok();
+    plan.expect_output("resource \"etcd_cluster\"");
+    plan.expect_output("resource \"talos_artifact\"");
     Ok(())
 }
 
 #[test]
-fn the_environment_of_0_5_0_gives_the_same_variables_also_with_its_shared_file() -> Outcome {
+fn a_tree_that_would_lose_a_setting_is_refused() -> Outcome {
+    for (release, unit, error) in [
+        ("0.3.0", "clusters/cluster-103/config", "previous_outputs"),
+        ("0.1.0", "etcd/ca", "The variable hosts no longer exists"),
+    ] {
+        let tree = Tree::of_release(release)?;
+        upgrade_modules(&tree)?;
+        let plan = tree.terragrunt(unit, &["plan", "-no-color", "-input=false"])?;
+        assert_ne!(plan.code, 0, "{plan}");
+        plan.expect_output(error);
+    }
+    Ok(())
+}
+
+#[test]
+fn the_setting_that_replaces_each_environment_variable_gives_the_same_variables() -> Outcome {
+    let hosts = "127.0.0.1,127.0.0.2,127.0.0.3";
+    let key = |id: &str| json!({"access_key_id": id});
+    let common = [
+        ("ETCD_HOSTS", hosts, "nodes", nodes(hosts)),
+        ("ETCD_CA_HOSTS", "127.0.0.6,127.0.0.7", "ca_nodes", nodes("127.0.0.6,127.0.0.7")),
+        ("ETCD_CA_ACTIVE_NODE", "2", "ca_active_node", json!("2")),
+        ("ETCD_BACKUP_BUCKET", "a", "backup.s3", json!({"bucket": "a", "region": "eu-central-1"})),
+        ("ETCD_BACKUP_PREFIX", "prod", "backup.s3.prefix", json!("prod")),
+        ("ETCD_BACKUP_ACCESS_KEY_ID", "up", "backup.s3.access_key_id", json!("up")),
+        ("ETCD_RETENTION_ACCESS_KEY_ID", "delete", "backup.retention", key("delete")),
+        ("ETCD_RESTORE_TEST", "true", "backup.rehearsal", json!({})),
+        ("ETCD_RESTORE_TEST_ACCESS_KEY_ID", "down", "backup.rehearsal", key("down")),
+    ];
+    let with_recipients = [
+        ("ETCD_BACKUP_RECIPIENTS", RECIPIENT, "backup.recipients", json!([RECIPIENT])),
+        ("ETCD_CA_BACKUP_RECIPIENTS", RECIPIENT, "ca_backup.recipients", json!([RECIPIENT])),
+    ];
+    let kms = "https://127.0.0.1:2";
     let with_kms = [
-        ("ETCD_BACKUP_RECIPIENTS", ""),
-        ("ETCD_CA_BACKUP_RECIPIENTS", ""),
-        ("ETCD_BACKUP_KMS_KEY_ID", "alias/data"),
-        ("ETCD_CA_BACKUP_KMS_KEY_ID", "alias/ca"),
-        ("ETCD_BACKUP_ENDPOINT", "https://127.0.0.1:1"),
-        ("ETCD_BACKUP_KMS_ENDPOINT", "https://127.0.0.1:2"),
-        ("ETCD_RESTORE_TEST_KMS_ACCESS_KEY_ID", "test"),
+        ("ETCD_BACKUP_KMS_KEY_ID", "alias/a", "backup.kms_key_id", json!("alias/a")),
+        ("ETCD_CA_BACKUP_KMS_KEY_ID", "alias/b", "ca_backup.kms_key_id", json!("alias/b")),
+        ("ETCD_BACKUP_KMS_ENDPOINT", kms, "backup.kms_endpoint", json!(kms)),
+        ("ETCD_BACKUP_KMS_ACCESS_KEY_ID", "a", "backup.kms_credentials", key("a")),
+        ("ETCD_RESTORE_TEST_KMS_ACCESS_KEY_ID", "b", "backup.rehearsal.kms_credentials", key("b")),
     ];
-    let with_clients = [
-        ("ETCD_HOSTS", "127.0.0.1,127.0.0.2,127.0.0.3"),
-        ("ETCD_CA_ACTIVE_NODE", "2"),
-        ("ETCD_API_SERVERS", "127.0.0.4"),
-        ("ETCD_PATRONI_HOSTS", "127.0.0.5"),
-    ];
-    let without_bucket = ["ETCD_BACKUP_BUCKET", "ETCD_CA_BACKUP_RECIPIENTS", "ETCD_RESTORE_TEST"]
-        .map(|name| (name, ""));
-    for variables in [&with_kms[..], &with_clients, &without_bucket] {
-        let mut tree = with_shared_keys()?;
-        for (name, value) in variables {
-            tree.set(name, value);
+    for encryption in [&with_recipients[..], &with_kms] {
+        let (mut old, new) = (Tree::of_release("0.7.0")?, Tree::of_release("0.7.0")?);
+        for (variable, text, setting, value) in common.iter().chain(encryption) {
+            old.set(variable, text);
+            new.share(setting, value.clone())?;
         }
-        let all = || {
-            let units = ["etcd/ca", "etcd/k8s", "etcd/events", "etcd/config"];
-            let with_defaults = units.map(|unit| {
-                inputs(&tree, unit).map(|mut found| {
-                    let defaults = [
-                        ("deletion_protection", json!(true)),
-                        ("delete_data", json!(false)),
-                        ("forget_unreachable", json!(false)),
-                        ("api_servers", json!({})),
-                        ("client_certificates", json!({})),
-                    ];
-                    for (name, default) in defaults {
-                        found[name] = found.get(name).cloned().unwrap_or(default);
-                    }
-                    found
-                })
-            });
-            with_defaults.into_iter().collect::<Result<Vec<_>, _>>()
-        };
-        tree.switch_to(Some("0.5.0"))?;
-        let (expected, shared) = (all()?, fs::read(tree.live("common/etcd.hcl"))?);
-        tree.switch_to(None)?;
-        assert_eq!(all()?, expected);
-        fs::write(tree.live("common/etcd.hcl"), shared)?;
-        assert_eq!(all()?, expected);
+        old.set("ETCD_API_SERVERS", "127.0.0.4");
+        let api_servers = format!("locals {{\napi_servers = {}\n", nodes("127.0.0.4"));
+        new.edit("etcd/k8s/cluster.hcl", "locals {\n", &api_servers)?;
+        // The example's comments have these settings.
+        old.set("ETCD_PATRONI_HOSTS", "10.0.1.31");
+        for line in ["client_certificates =", "  patroni = { nodes", "}\n\n", "patroni = { roles"] {
+            new.edit("etcd/config/cluster.hcl", &format!("# {line}"), line)?;
+        }
+        upgrade_modules(&new)?;
+        let environment = "common/environment.hcl";
+        fs::copy(Tree::new()?.live(environment), new.live(environment))?;
+        for tree in [&old, &new] {
+            tree.pretend("etcd/ca", &json!({"issuer": {"name": "main"}}))?;
+        }
+        for unit in ["etcd/ca", "etcd/k8s", "etcd/events", "etcd/config"] {
+            assert_eq!(inputs(&new, unit)?, inputs(&old, unit)?, "{unit}");
+        }
     }
     Ok(())
 }

@@ -92,11 +92,10 @@ fn a_new_cluster_follows_the_mode_unless_it_is_pinned() -> Outcome {
 fn a_cluster_on_loopbacks_keeps_them() -> Outcome {
     let mut tree = tree()?;
     set_mode(&tree, "factory", "imager")?;
-    // The variable through which earlier trees requested BGP.
-    tree.set("TF_VAR_frr", "true");
+    tree.set("TF_CLI_ARGS_apply", &super::on_loopbacks(&tree)?);
     let mut before = configure(&tree)?;
     expect_subnets(&before, &LOOPBACKS);
-    tree.unset("TF_VAR_frr");
+    tree.unset("TF_CLI_ARGS_apply");
     expect_no_change(&tree)?;
 
     tree.edit(FILE, "use_sdn       = true", "use_sdn       = false")?;

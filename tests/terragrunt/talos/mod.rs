@@ -58,3 +58,17 @@ fn configure(tree: &Tree) -> Result<Json, Box<dyn Error>> {
     let mut state: Json = serde_json::from_slice(&state)?;
     Ok(state["outputs"]["nodes"]["value"].take())
 }
+
+/// The argument with which `config` continues a cluster that has unnumbered BGP, and etcd on the
+/// loopbacks. No new cluster gets those.
+fn on_loopbacks(tree: &Tree) -> Result<String, Box<dyn Error>> {
+    let node = serde_json::json!({
+        "machine": {"network": {"interfaces": [{"routes": [{"metric": 200_u32 << 24}]}]}},
+        "cluster": {"etcd": {"advertisedSubnets": ["fd00:255:102::/64"]}},
+    });
+    let outputs =
+        serde_json::json!({"machine_configurations": {"value": {"lunacp00": node.to_string()}}});
+    let file = tree.live("loopbacks.tfvars.json");
+    fs::write(&file, serde_json::json!({"previous_outputs": outputs}).to_string())?;
+    Ok(format!("-var-file={}", file.display()))
+}

@@ -4,9 +4,8 @@ include "root" {
 }
 
 locals {
-  overrides = read_terragrunt_config("../../common/environment.hcl").locals.overrides
   versions  = read_terragrunt_config("../../common/versions.hcl").locals
-  schematic = merge(read_terragrunt_config("../../common/install-schematic.hcl").locals, local.overrides["install-schematic"])
+  schematic = read_terragrunt_config("../../common/install-schematic.hcl").locals
   ssh       = read_terragrunt_config("../../common/units/ssh.hcl").locals
   is_imager = local.schematic.mode == "imager"
 

@@ -3,10 +3,7 @@ locals {
   overrides = read_terragrunt_config("../environment.hcl").locals.overrides
   proxmox   = merge(read_terragrunt_config("../proxmox.hcl").locals, local.overrides.proxmox)
   versions  = read_terragrunt_config("../versions.hcl").locals
-
-  # Earlier trees kept the shared values in `optional`.
-  shared_file = merge({}, read_terragrunt_config("../clusters.hcl").locals)
-  shared      = merge(lookup(local.shared_file, "optional", {}), local.shared_file)
+  shared    = merge({}, read_terragrunt_config("../clusters.hcl").locals)
 
   # The identity of each cluster, or null if its file is invalid.
   directory = "${get_terragrunt_dir()}/../../clusters"

@@ -5,7 +5,7 @@ locals {
   unit   = basename(get_terragrunt_dir())
   index  = read_terragrunt_config("${local.common}/units/etcd-index.hcl").locals
   file   = read_terragrunt_config("${get_terragrunt_dir()}/cluster.hcl")
-  own    = merge({}, local.file.locals, lookup(local.index.overrides, "etcd/${local.unit}", null))
+  own    = merge({}, local.file.locals)
 
   clusters = keys(local.index.settings.clusters)
   canary   = lookup(local.index.settings.shared, "first", contains(local.clusters, "events") ? "events" : local.clusters[0])

@@ -1,11 +1,9 @@
-# Configuration data of Patroni and in-house services: few writes, fast elections.
+# Configuration data of Patroni and in-house services.
 locals {
-  etcd_version          = "3.7.3"
-  client_port           = 2579
-  peer_port             = 2580
-  heartbeat_interval_ms = 100
-  election_timeout_ms   = 1000
-  extra_options         = { max-request-bytes = "3145728" }
+  etcd_version  = "3.7.3"
+  client_port   = 2579
+  peer_port     = 2580
+  extra_options = { max-request-bytes = "3145728" }
 
   backup = { retention = { monthly = 36 } }
 

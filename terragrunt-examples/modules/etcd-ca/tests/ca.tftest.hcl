@@ -42,32 +42,13 @@ run "warns_about_the_pin_of_another_root" {
   expect_failures = [check.root_fingerprint]
 }
 
-run "deprecated_variables_keep_their_meaning" {
-  command = plan
-  variables {
-    name      = "main"
-    hosts     = { "1" = "10.0.1.10" }
-    protected = false
-  }
-  assert {
-    condition     = etcd_step_ca.this.nodes == { "1" = { host = "10.0.1.10" } }
-    error_message = jsonencode(etcd_step_ca.this.nodes)
-  }
-  assert {
-    condition     = !etcd_step_ca.this.deletion_protection && !etcd_step_ca.this.delete_data
-    error_message = "protected = false allows a destroy, which keeps the data"
-  }
-  expect_failures = [check.deprecated_variables]
-}
-
-run "rejects_hosts_together_with_nodes" {
+run "requires_nodes" {
   command = plan
   variables {
     name  = "main"
-    nodes = { "1" = { host = "10.0.1.10" } }
-    hosts = { "1" = "10.0.1.10" }
+    nodes = null
   }
-  expect_failures = [var.hosts]
+  expect_failures = [var.nodes]
 }
 
 run "rejects_an_unknown_key_in_a_nested_block" {

@@ -53,38 +53,10 @@ run "hosts_without_a_member_get_a_certificate_of_their_own" {
   }
 }
 
-run "deprecated_variables_keep_their_meaning" {
+run "requires_nodes" {
   command = plan
   variables {
-    nodes     = null
-    hosts     = { "1" = "10.0.1.10" }
-    protected = false
+    nodes = null
   }
-  assert {
-    condition     = etcd_cluster.this.nodes == { "1" = { host = "10.0.1.10" } }
-    error_message = jsonencode(etcd_cluster.this.nodes)
-  }
-  assert {
-    condition     = !etcd_cluster.this.deletion_protection && !etcd_cluster.this.delete_data
-    error_message = "protected = false allows a destroy, which keeps the data"
-  }
-  expect_failures = [check.deprecated_variables]
-}
-
-run "rejects_hosts_together_with_nodes" {
-  command = plan
-  variables {
-    nodes = { "1" = { host = "10.0.1.10" } }
-    hosts = { "1" = "10.0.1.10" }
-  }
-  expect_failures = [var.hosts]
-}
-
-run "rejects_protected_together_with_deletion_protection" {
-  command = plan
-  variables {
-    protected           = false
-    deletion_protection = true
-  }
-  expect_failures = [var.protected]
+  expect_failures = [var.nodes]
 }

@@ -129,18 +129,3 @@ run "rejects_the_issuer_password_of_an_unknown_cluster" {
   }
   expect_failures = [var.issuer_passwords]
 }
-
-run "a_wave_accepts_one_issuer_for_all_clusters" {
-  command = plan
-  module {
-    source = "./wave"
-  }
-  variables {
-    clusters        = { k8s = { nodes = { "1" = { host = "10.0.1.10" } } } }
-    issuer_password = "secret"
-  }
-  assert {
-    condition     = keys(output.clusters) == ["k8s"]
-    error_message = "The deprecated variable issuer must suffice."
-  }
-}

@@ -83,8 +83,8 @@ module "cluster" {
   for_each = var.clusters
 
   name                      = each.key
-  issuer                    = merge({ (each.key) = var.issuer }, var.issuers)[each.key]
-  issuer_password           = merge({ (each.key) = var.issuer_password }, var.issuer_passwords)[each.key]
+  issuer                    = var.issuers[each.key]
+  issuer_password           = lookup(var.issuer_passwords, each.key, null)
   restore_identity          = var.restore_identity
   restore_passphrase        = var.restore_passphrase
   secret_access_keys        = var.secret_access_keys
@@ -102,9 +102,7 @@ module "cluster" {
   client_address            = lookup(each.value, "client_address", null)
   metrics_address           = lookup(each.value, "metrics_address", null)
   http_gateway              = lookup(each.value, "http_gateway", null)
-  password_only_clients     = lookup(each.value, "password_only_clients", null)
   certificate_revocation    = lookup(each.value, "certificate_revocation", null)
-  verify_client_name        = lookup(each.value, "verify_client_name", null)
   certificate_dir           = lookup(each.value, "certificate_dir", null)
   config_dir                = lookup(each.value, "config_dir", null)
   bin_dir                   = lookup(each.value, "bin_dir", null)

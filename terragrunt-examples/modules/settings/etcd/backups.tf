@@ -1,18 +1,18 @@
 # A bucket and a key imply the rest: retention, point-in-time recovery, a final snapshot, and the source of a restore.
 
-# What common/etcd.hcl and the environment configure.
+# What common/etcd.hcl configures.
 locals {
   encryptions = ["recipients", "kms_key_id", "passphrase"]
   kms_names   = ["kms_endpoint", "kms_credentials"]
 
   literal    = merge(local.shared.backup, {})
-  written    = { for name, value in merge(local.literal, local.overrides.backup) : name => value if value != null }
-  ca_written = merge(local.shared.ca_backup, local.overrides.ca_backup)
+  written    = { for name, value in local.literal : name => value if value != null }
+  ca_written = merge(local.shared.ca_backup, {})
 
-  bucket         = merge(try(local.literal.s3, null), local.overrides["backup.s3"])
-  has_bucket     = can(local.written.s3) || can(local.bucket.bucket)
-  has_no_region  = can(local.overrides["backup.s3"].bucket) && !can(local.bucket.endpoint)
-  s3             = local.has_bucket ? merge(local.has_no_region ? { region = "eu-central-1" } : null, local.bucket) : null
+  # AWS_REGION may be exported for the state, so it only supplies a missing region.
+  bucket         = merge(try({ region = local.given.overrides["backup.s3.region"] }, null), try(local.literal.s3, null))
+  has_bucket     = can(local.written.s3)
+  s3             = local.has_bucket ? local.bucket : null
   is_outside_aws = try(!strcontains(local.bucket.endpoint, ".amazonaws.com"), false)
 
   # KMS does not know the access key of a bucket outside AWS. Empty credentials select the instance role instead.
@@ -29,24 +29,23 @@ locals {
 
   retention = try(local.literal.retention == null, false) ? null : merge(
     { node = local.has_bucket ? local.candidates[0] : null, days = 7, daily = 30, weekly = 8, monthly = 12 },
-    try(local.literal.retention, null), local.overrides["backup.retention"],
+    try(local.literal.retention, null),
   )
 
-  # It is an object in the file, and a switch in the environment.
   has_rehearsal = try(local.written.rehearsal != false, false)
   rehearsal = !local.has_rehearsal ? null : merge(
     { node = reverse(local.candidates)[0], schedule = "Sun 04:00" },
-    try(local.literal.rehearsal, null), local.overrides["backup.rehearsal"],
+    try(local.literal.rehearsal, null),
   )
 
   key = { for name, value in local.written : name => value if contains(["recipients", "kms_key_id"], name) }
-  cluster_backup = local.shared.backup == null && length(local.key) == 0 ? null : merge(
-    { compression = "zstd", directory = local.has_bucket ? null : "/var/lib/etcd/backups" },
+  cluster_backup = local.shared.backup == null ? null : merge(
+    { compression = "zstd", directory = local.has_bucket ? null : local.shared.backup_directory },
     local.has_bucket ? { point_in_time_recovery = { interval = "1m" } } : null,
-    local.literal, local.key, can(local.key.kms_key_id) ? local.kms_access : null,
+    local.literal, can(local.key.kms_key_id) ? local.kms_access : null,
     { s3 = local.s3, retention = local.retention, rehearsal = local.rehearsal },
   )
-  final_snapshot = local.is_derived || !local.has_bucket || length(local.key) == 0 ? null : merge(
+  final_snapshot = !local.has_bucket || length(local.key) == 0 ? null : merge(
     local.key,
     { for name in ["kms_endpoint", "kms_region"] : name => try(local.cluster_backup[name], null) },
     { compression = "zstd", s3 = { for name, value in local.s3 : name => value if name != "access_key_id" } },
@@ -58,10 +57,7 @@ locals {
     can(local.ca_written.s3.bucket) ? null : try({ s3 = merge(local.s3, coalesce(local.ca_written.s3)) }, null),
   )
 
-  shared_backup = [
-    { cluster = local.cluster_backup, ca = local.ca_backup },
-    { cluster = local.shared.backup, ca = local.shared.ca_backup },
-  ][local.is_derived ? 1 : 0][var.kind]
+  shared_backup = { cluster = local.cluster_backup, ca = local.ca_backup }[var.kind]
 }
 
 # This unit's backups. Its own encryption replaces the shared one.
@@ -105,7 +101,7 @@ locals {
   is_in_bucket = can(regex("^(latest$|s3://|([^/.~][^/]*/)*[0-9]{4}/)", local.request.from))
   restore = local.request == null ? null : merge(
     { s3 = local.is_in_bucket ? local.restore_s3 : null, kms_endpoint = try(local.written.kms_endpoint, null) },
-    local.shared.restore_kms, local.overrides.restore_kms, local.request,
+    local.shared.restore_kms, local.request,
   )
 }
 

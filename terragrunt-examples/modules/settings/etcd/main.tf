@@ -21,29 +21,15 @@ locals {
   given = merge({ shared = {}, overrides = {}, own = {}, misplaced = [], clusters = {}, cas = {} }, var.settings)
   unit  = local.given.unit
   is_ca = var.kind == "ca"
+  own   = local.given.own
 
-  # A common/etcd.hcl from 0.5.0 reads the environment and derives its backups itself. Only the switches are corrected.
-  is_derived = can(local.given.shared.deletion)
-  environment = {
-    for path, value in local.given.overrides : path => value if !local.is_derived || contains(concat(local.names.both, ["restore_lost"]), path)
-  }
-
-  # The environment's values by their object: "backup.s3.bucket" is local.overrides["backup.s3"].bucket.
-  overrides = {
-    for parent in ["", "backup", "backup.s3", "backup.retention", "backup.rehearsal", "ca_backup", "restore_kms"] : parent => {
-      for path, value in local.environment : regex("[^.]+$", path) => value if replace(path, "/[.]?[^.]+$/", "") == parent
-    }
-  }
   shared = merge(
-    { nodes = {}, backup = null, ca_backup = null, restore_kms = null, restore_lost = false, secrets_version = 1 },
-    try(local.given.shared.deletion, null), local.given.shared, local.overrides[""],
-  )
-
-  # With the current names of deprecated settings.
-  own = merge(
-    local.given.own,
-    try({ nodes = { for key, host in local.given.own.hosts : key => { host = host } } }, {}),
-    try({ deletion_protection = coalesce(local.given.own.protected) }, {}),
+    {
+      nodes       = {}, backup = null, ca_backup = null, backup_directory = "/var/lib/etcd/backups"
+      restore_kms = null, restore_lost = false, secrets_version = 1
+    },
+    local.given.shared,
+    { for name, value in local.given.overrides : name => value if contains(local.names.switches, name) },
   )
 
   # A CA runs on the first host, with a standby on the second. Each copy of etcd/ca has its own files and service.

@@ -27,7 +27,6 @@ locals {
   # The name selects the CA's folder of backups, and its files on the members' hosts.
   namesakes = [for unit, ca in local.cas : "etcd/${unit}" if unit != local.unit && ca.name == try(local.merged.name, null)]
 
-  has_kms_key       = can(local.written.kms_key_id)
   final_uses_aws    = try(local.merged.final_snapshot.kms_key_id == local.written.kms_key_id, false)
   final_has_own_kms = try(local.merged.final_snapshot.kms_endpoint != null, false)
 
@@ -48,14 +47,6 @@ locals {
       [
         can(var.settings.cas) && !can(local.merged.issuer) && !can(local.cas[local.ca_unit]),
         "ca_unit is ${jsonencode(local.ca_unit)}, but only these directories of etcd have a ca.hcl: ${join(", ", keys(local.cas))}.",
-      ],
-      [
-        can(local.overrides["backup.rehearsal"].kms_credentials) && !local.has_kms_key,
-        "ETCD_RESTORE_TEST_KMS_ACCESS_KEY_ID requires backup.kms_key_id in common/etcd.hcl.",
-      ],
-      [
-        can(local.overrides.backup.kms_credentials) && !local.has_kms_key && !can(local.ca_written.kms_key_id),
-        "ETCD_BACKUP_KMS_ACCESS_KEY_ID requires backup.kms_key_id or ca_backup.kms_key_id in common/etcd.hcl.",
       ],
       [
         local.is_outside_aws && local.final_uses_aws && !local.final_has_own_kms,
@@ -79,7 +70,7 @@ locals {
     ]
   }
   refusals = concat(
-    module.names.refusals, local.unused_helpers, local.misplaced_ca_settings, local.collisions,
+    local.outdated, module.names.refusals, local.unused_helpers, local.misplaced_ca_settings, local.collisions,
     [for rule in concat(local.rules.both, local.rules[var.kind]) : rule[1] if rule[0]],
   )
 

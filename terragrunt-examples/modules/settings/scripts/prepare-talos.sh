@@ -1,8 +1,6 @@
 # Arguments: the cluster's directory if a destroy is to be refused, or "", and the unit's files of secrets if it has any.
 #
-# Terragrunt generates files with mode 0644, and those with variables hold secrets. In the cache of an earlier tree, the file
-# of patches would add to the settings.
-rm -f patches.auto.tfvars.json
+# Terragrunt generates files with mode 0644, and those with variables hold secrets.
 chmod 700 . && chmod 600 ./*.auto.tfvars.json || exit 1
 protected_cluster=$1
 shift

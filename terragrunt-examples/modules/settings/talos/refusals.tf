@@ -26,6 +26,7 @@ locals {
   )
   mistakes = concat(
     module.names.refusals,
+    can(local.given.shared.optional) ? ["common/clusters.hcl has values in optional, which would be ignored. Move them into its locals block."] : [],
     [for name in local.missing : "${local.file} does not set ${name}, which is required."],
     [for name in local.switches : "${name} of ${local.file} must be true or false." if !can(tobool(lookup(local.cluster, name, null)))],
   )

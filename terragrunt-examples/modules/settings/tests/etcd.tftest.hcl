@@ -35,7 +35,7 @@ run "a_cluster_overrides_one_key_of_the_derived_retention" {
   }
 }
 
-run "an_access_key_in_the_environment_starts_no_retention" {
+run "the_environment_does_not_override_a_written_region" {
   command = plan
   module {
     source = "./etcd"
@@ -43,14 +43,43 @@ run "an_access_key_in_the_environment_starts_no_retention" {
   variables {
     settings = {
       unit      = "k8s"
-      shared    = merge(run.common.merged, { backup = merge(run.common.merged.backup, { retention = null }) })
-      overrides = { "backup.retention.access_key_id" = "delete", "backup.s3.bucket" = "other" }
+      shared    = merge(run.common.merged, { backup = { recipients = ["age1a"], s3 = { bucket = "acme", region = "written" } } })
+      overrides = { "backup.s3.region" = "exported" }
     }
   }
   assert {
-    condition     = output.variables.backup.retention == null && output.variables.final_snapshot.s3.bucket == "other"
+    condition     = output.variables.backup.s3.region == "written"
     error_message = jsonencode(output.variables)
   }
+}
+
+run "the_environment_supplies_a_missing_region" {
+  command = plan
+  module {
+    source = "./etcd"
+  }
+  variables {
+    settings = {
+      unit      = "k8s"
+      shared    = merge(run.common.merged, { backup = { recipients = ["age1a"], s3 = { bucket = "acme" } } })
+      overrides = { "backup.s3.region" = "exported" }
+    }
+  }
+  assert {
+    condition     = output.variables.backup.s3.region == "exported"
+    error_message = jsonencode(output.variables)
+  }
+}
+
+run "refuses_a_removed_variable_that_an_earlier_tree_passes" {
+  command = plan
+  module {
+    source = "./etcd"
+  }
+  variables {
+    settings = { unit = "k8s", shared = run.common.merged, overrides = { "backup.s3.bucket" = "other" } }
+  }
+  expect_failures = [output.variables]
 }
 
 run "the_ca_follows_the_hosts_and_has_its_own_recipients" {
@@ -116,18 +145,15 @@ run "such_a_copy_does_not_block_the_original" {
   }
 }
 
-run "a_file_of_0_5_0_keeps_its_nodes_and_gains_no_retention" {
+run "refuses_a_file_that_derives_its_own_settings" {
   command = plan
   module {
     source = "./etcd"
   }
   variables {
-    settings = { unit = "k8s", shared = merge(run.common.merged, { deletion = {} }), overrides = { nodes = {} } }
+    settings = { unit = "k8s", shared = merge(run.common.merged, { deletion = {} }) }
   }
-  assert {
-    condition     = length(output.variables.nodes) == 3 && !can(output.variables.backup.retention)
-    error_message = jsonencode(output.variables)
-  }
+  expect_failures = [output.variables]
 }
 
 run "refuses_to_generate_a_root_for_a_pinned_ca" {

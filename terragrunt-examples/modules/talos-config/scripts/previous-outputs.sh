@@ -3,8 +3,8 @@
 file=previous.auto.tfvars.json
 umask 077
 rm -f $file
-[ "$1" = read ] || exit 0
-if ! outputs=$("$TG_CTX_TF_PATH" output -json); then
+outputs="{}"
+if [ "$1" = read ] && ! outputs=$("$TG_CTX_TF_PATH" output -json); then
   echo "The state cannot be read, so the addresses of this cluster's etcd members are unknown. Nothing was changed. Restore access to the state, and run the command again." >&2
   exit 1
 fi

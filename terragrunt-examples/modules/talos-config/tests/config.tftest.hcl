@@ -1,6 +1,7 @@
 # Uses the real provider, which needs no network access.
 
 variables {
+  previous_outputs     = {}
   cluster_id           = 101
   cluster_name         = "sol"
   controlplanes        = 1
@@ -86,7 +87,11 @@ run "an_older_version_keeps_the_secrets" {
 
 run "frr_speaks_for_the_loopback" {
   variables {
-    frr = true
+    previous_outputs = { machine_configurations = { value = { solcp00 = <<-EOF
+      machine: {network: {interfaces: [{routes: [{metric: 3355443200}]}]}}
+      cluster: {etcd: {advertisedSubnets: ["fd00:255:101::/64"]}}
+    EOF
+    } } }
   }
   assert {
     condition     = strcontains(output.machine_configurations["solwk01"], "router bgp 4210101021") && strcontains(output.machine_configurations["solwk01"], "network fd00:255:101::21/128")
@@ -99,7 +104,11 @@ run "frr_speaks_for_the_loopback" {
 run "frr_is_told_to_learn_the_way_out_and_nothing_else" {
   command = plan
   variables {
-    frr = true
+    previous_outputs = { machine_configurations = { value = { solcp00 = <<-EOF
+      machine: {network: {interfaces: [{routes: [{metric: 3355443200}]}]}}
+      cluster: {etcd: {advertisedSubnets: ["fd00:255:101::/64"]}}
+    EOF
+    } } }
   }
   assert {
     condition = [for file in yamldecode(split("\n---\n", output.machine_configurations["solwk01"])[1]).configFiles : file.mountPath] == [
@@ -200,7 +209,7 @@ run "bgp_without_ipv6_is_refused" {
   variables {
     network    = { public_mtu = 1500, mesh_mtu = 8930, use_sdn = true, ipv6 = false }
     gua_prefix = null
-    frr        = true
+    bgp        = true
   }
-  expect_failures = [var.frr]
+  expect_failures = [data.talos_machine_configuration.unpatched]
 }

@@ -29,7 +29,6 @@ impl Reader {
         for name in ["USER", "PRIVATE_KEY_FILE", "KNOWN_HOSTS_FILE"] {
             tree.unset(&format!("TG_SSH_{name}"));
         }
-        tree.unset("ETCD_HOSTS");
         tree.set("AWS_EC2_METADATA_DISABLED", "true");
         let home = tree.live("..");
         let host = &site.hosts()[0];

@@ -7,7 +7,7 @@ use tests::{Outcome, cluster::Member};
 
 use crate::{
     etcd::{GUIDE, README, RECIPIENT, add_units, prepared},
-    tree::{Tree, replace},
+    tree::Tree,
 };
 
 const SHARED: &str = "common/etcd.hcl";
@@ -20,23 +20,16 @@ fn expect_quiet_night(tree: &Tree) -> Outcome {
 
 #[test]
 fn a_cluster_is_added_and_the_host_of_the_active_ca_replaced_in_one_run() -> Outcome {
-    let (mut site, mut tree) = prepared("terragrunt-readme")?;
+    let (mut site, tree) = prepared("terragrunt-readme")?;
     site.lab.add(&[HostSpec::new(Release::Bookworm)])?;
     let addresses: Vec<_> = site.hosts().iter().map(|host| host.address().to_string()).collect();
-    tree.switch_to(Some("0.5.0"))?;
-    tree.set("ETCD_BACKUP_RECIPIENTS", RECIPIENT);
-    tree.all("etcd", &["apply", "-no-color"])?.expect_ok();
-    replace(&tree.module(""), &Tree::new()?.module(""))?;
-    tree.all("etcd", &["init"])?.expect_ok();
-    expect_quiet_night(&tree)?;
-
+    // The shipped files, which the reader edits.
     tree.switch_to(None)?;
-    tree.unset("ETCD_HOSTS");
-    tree.unset("ETCD_BACKUP_RECIPIENTS");
     for (example, address) in ["10.0.1.10", "10.0.1.11", "10.0.1.12"].iter().zip(&addresses) {
         tree.edit(SHARED, example, address)?;
     }
     tree.edit(SHARED, "# backup = {", &format!("backup = {{ recipients = [\"{RECIPIENT}\"] }}"))?;
+    tree.all("etcd", &["apply", "-no-color"])?.expect_ok();
     expect_quiet_night(&tree)?;
 
     add_units(&tree, GUIDE, "## 4. Add a cluster", str::to_owned)?;

@@ -8,6 +8,7 @@ use lab::{
     bucket::{self, Bucket, Server},
     peers::program::Program,
 };
+use serde_json::json;
 use tests::{Outcome, cluster::Member, page::code};
 
 use crate::{
@@ -34,7 +35,7 @@ fn the_readme_recovers_the_ca_and_all_clusters_on_new_hosts() -> Outcome {
     let bucket = Bucket::start_on(Server::Minio2024, network.gateway(Family::V4))?;
     let age = Program::newest("age")?.ensure(&Home::open()?)?;
     configure(&mut tree, &bucket, &age)?;
-    add_patroni(&mut tree, &site.hosts()[2])?;
+    add_patroni(&tree, &site.hosts()[2])?;
     tree.all("etcd", &["apply", "-no-color"])?.expect_ok();
 
     let root = ["output", "-json", "root_certificate"];
@@ -56,8 +57,8 @@ fn the_readme_recovers_the_ca_and_all_clusters_on_new_hosts() -> Outcome {
     let new = &site.hosts()[3..];
     new[2].root_text(&["useradd", "postgres"])?;
     let addresses: Vec<_> = new.iter().map(|host| host.address().to_string()).collect();
-    tree.set("ETCD_HOSTS", &addresses.join(","));
-    tree.set("ETCD_PATRONI_HOSTS", &addresses[2]);
+    tree.set_hosts(&addresses.join(","))?;
+    set_patroni_host(&tree, &addresses[2])?;
     expect_only_the_pinned_root(&tree, &fingerprint.to_string())?;
     let script = code(README, "## Disaster recovery", "shell")?.concat() + "../nightly.sh\n";
     follow(&tree, &age, &script)?;
@@ -167,13 +168,13 @@ fn configure(tree: &mut Tree, bucket: &Bucket, age: &Path) -> Outcome {
     let (of_ca, _) = generate("ca-identity.txt")?;
     let (of_tests, test_identity) = generate("test-identity.txt")?;
     tree.keep_state_in(bucket);
-    tree.set("ETCD_BACKUP_RECIPIENTS", &format!("{of_restores},{of_tests}"));
-    tree.set("ETCD_CA_BACKUP_RECIPIENTS", &of_ca);
-    tree.set("ETCD_RESTORE_TEST", "true");
-    tree.set("ETCD_BACKUP_BUCKET", bucket.name());
-    tree.set("ETCD_BACKUP_ENDPOINT", &bucket.endpoint());
-    tree.set("ETCD_BACKUP_PREFIX", "backups");
-    tree.set("ETCD_BACKUP_ACCESS_KEY_ID", bucket::KEY);
+    tree.share("backup.recipients", [of_restores, of_tests])?;
+    tree.share("ca_backup.recipients", [of_ca])?;
+    tree.share("backup.rehearsal", json!({}))?;
+    tree.share("backup.s3.bucket", bucket.name())?;
+    tree.share("backup.s3.endpoint", bucket.endpoint())?;
+    tree.share("backup.s3.prefix", "backups")?;
+    tree.share("backup.s3.access_key_id", bucket::KEY)?;
 
     let upload = format!("\"s3.secret_access_key\" = \"{}\"\n", bucket::SECRET);
     let with_test = format!("{upload}\"rehearsal.identity\" = <<EOF\n{test_identity}EOF\n");
@@ -194,10 +195,21 @@ fn configure(tree: &mut Tree, bucket: &Bucket, age: &Path) -> Outcome {
     Ok(())
 }
 
-fn add_patroni(tree: &mut Tree, host: &Host) -> Outcome {
+fn add_patroni(tree: &Tree, host: &Host) -> Outcome {
     host.root_text(&["useradd", "postgres"])?;
-    tree.set("ETCD_PATRONI_HOSTS", &host.address().to_string());
-    Ok(())
+    tree.edit(CONFIG_FILE, "# patroni = { roles", "patroni = { roles")?;
+    tree.edit(CONFIG_FILE, "locals {\n", "locals {\nclient_certificates = {}\n")?;
+    set_patroni_host(tree, &host.address().to_string())
+}
+
+const CONFIG_FILE: &str = "etcd/config/cluster.hcl";
+
+fn set_patroni_host(tree: &Tree, host: &str) -> Outcome {
+    let text = fs::read_to_string(tree.live(CONFIG_FILE))?;
+    let line = text.lines().find(|line| line.starts_with("client_certificates = "));
+    let patroni = json!({"nodes": crate::tree::nodes(host), "common_name": "", "user": "postgres"});
+    let setting = format!("\nclient_certificates = {{ patroni = {patroni} }}");
+    tree.edit(CONFIG_FILE, &format!("\n{}", line.ok_or("the setting")?), &setting)
 }
 
 /// Replaces the addresses of the README with those of the lab.

@@ -98,8 +98,8 @@ fn addresses_that_the_nodes_never_received_are_refused_and_regenerated() -> Outc
     let tree = &cluster.tree;
     // What a switch of the mode did to `config` in 0.4.0.
     set_mode(tree, "factory", "imager")?;
-    let switch = "terragrunt apply -auto-approve -var 'previous_outputs={}' -var frr=true";
-    tree.shell(CONFIG, switch)?.expect_ok();
+    let switch = format!("terragrunt apply -auto-approve {}", crate::talos::on_loopbacks(tree)?);
+    tree.shell(CONFIG, &switch)?.expect_ok();
     let refused = cluster.apply()?;
     expect_refusal(&refused, "The nodes have etcd on fd00:102::/64");
     let way_out = quoted(&refused.text, "terragrunt apply -var", "bgp=false")?;
@@ -125,7 +125,10 @@ fn expect_no_change_after(release: &str, mode: &str) -> Outcome {
     }
     // First only the modules, as with a new `ref`.
     replace(&tree.module(""), &current.module(""))?;
-    for directories in [&[][..], &["common", "artifacts"]] {
+    // A tree without `previous_outputs` is refused.
+    for directories in
+        [&[][..], &["common", "artifacts"]].into_iter().skip((release == "0.4.0").into())
+    {
         for directory in directories {
             replace(&tree.live(directory), &current.live(directory))?;
         }
