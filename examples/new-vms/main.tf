@@ -60,9 +60,8 @@ resource "terraform_data" "machine" {
 }
 
 resource "etcd_step_ca" "main" {
-  name        = "main"
-  nodes       = { "1" = local.nodes["1"] }
-  active_node = "1"
+  name  = "main"
+  nodes = { "1" = local.nodes["1"], "2" = local.nodes["2"] }
 }
 
 resource "etcd_cluster" "main" {

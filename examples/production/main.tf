@@ -9,18 +9,16 @@ resource "etcd_step_ca" "main" {
 }
 
 resource "etcd_cluster" "k8s" {
-  name                  = "k8s"
-  version               = "3.7.3"
-  issuer                = etcd_step_ca.main.issuer
-  nodes                 = { for key, host in var.hosts : key => { host = host } }
-  data_dir              = "/srv/etcd"
-  quota_backend_bytes   = 4 * 1024 * 1024 * 1024
-  defragmentation_hour  = 3
-  heartbeat_interval_ms = 100
-  election_timeout_ms   = 1000
-  metrics_port          = 2381
-  metrics_address       = "node"
-  admin_user            = "root"
+  name                 = "k8s"
+  version              = "3.7.3"
+  issuer               = etcd_step_ca.main.issuer
+  nodes                = { for key, host in var.hosts : key => { host = host } }
+  data_dir             = "/srv/etcd"
+  quota_backend_bytes  = 4 * 1024 * 1024 * 1024
+  defragmentation_hour = 3
+  metrics_port         = 2381
+  metrics_address      = "node"
+  admin_user           = "root"
 
   read_only_user = var.read_only_user
 }
@@ -41,11 +39,10 @@ resource "etcd_rbac" "k8s" {
 }
 
 resource "etcd_client_certificate" "app" {
-  name          = "app"
-  common_name   = "app"
-  cluster       = etcd_cluster.k8s.cluster
-  trusted_roots = etcd_cluster.k8s.trusted_roots
-  nodes         = { for key, host in var.client_hosts : key => { host = host } }
+  name        = "app"
+  common_name = "app"
+  cluster     = etcd_cluster.k8s.cluster
+  nodes       = { for key, host in var.client_hosts : key => { host = host } }
 
   read_only_user = var.read_only_user
 }

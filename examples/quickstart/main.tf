@@ -71,8 +71,7 @@ locals {
 
 resource "etcd_step_ca" "main" {
   name                = "main"
-  nodes               = { "1" = local.nodes["1"] }
-  active_node         = "1"
+  nodes               = { "1" = local.nodes["1"], "2" = local.nodes["2"] }
   deletion_protection = var.protected
   delete_data         = var.delete_data
 }

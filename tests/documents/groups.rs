@@ -21,14 +21,7 @@ const CLUSTER: &[Group<'static>] = &[
     ),
     (
         "Client access",
-        &[
-            "client_admission",
-            "admin_user",
-            "http_gateway",
-            "certificate_revocation",
-            "verify_client_name",
-            "password_only_clients",
-        ],
+        &["client_admission", "admin_user", "http_gateway", "certificate_revocation"],
     ),
     (
         "Certificates",

@@ -228,32 +228,36 @@ fn every_schema_is_valid_and_described() {
 /// Releases that froze four resource types and no backup.
 const PARTLY_FROZEN: [&str; 3] = ["0.1.0", "0.2.0", "0.2.1"];
 
+/// The kinds of fixtures that later releases added, each with the first release that has it.
+const LATER_KINDS: [(&str, &str); 4] = [
+    ("deltas", "0.3.0"),
+    ("revocation", "0.3.0"),
+    ("records", "0.6.0"),
+    ("talos-records", "0.6.0"),
+];
+
 #[test]
 fn every_release_has_frozen_fixtures() {
     let changelog = fs::read_to_string(root().join("CHANGELOG.md")).expect("the changelog");
     let sections = changelog.lines().filter_map(|line| line.strip_prefix("## "));
-    let versions = sections.filter_map(|section| Some(section.split_once(" - ")?.0));
+    let versions: Vec<_> = sections.filter_map(|line| Some(line.split_once(" - ")?.0)).collect();
+    let fixtures = root().join("tests/fixtures");
+    let parse = |version| semver::Version::parse(version).expect("a version");
     // The run that writes a release's fixtures does so after this test. The gate checks them.
-    for version in versions.filter(|version| frozen::release().as_deref() != Some(version)) {
-        let fixtures = root().join("tests/fixtures");
-        let interface = format!("interfaces/{version}.txt");
-        let items = fs::read_to_string(fixtures.join(&interface)).unwrap_or_default();
-        let resources = items.lines().filter_map(|line| line.strip_prefix("resource "));
-        let mut types: Vec<&str> = resources.filter(|item| !item.contains('.')).collect();
-        let mut files = vec![interface, format!("ledger/{version}.json")];
-        if PARTLY_FROZEN.contains(&version) {
-            types = vec!["etcd_cluster", "etcd_step_ca", "talos_artifact", "talos_artifact_copy"];
-        } else {
+    for version in versions.iter().filter(|one| frozen::release().as_deref() != Some(one)) {
+        let mut types =
+            vec!["etcd_cluster", "etcd_step_ca", "talos_artifact", "talos_artifact_copy"];
+        let mut files = vec![format!("ledger/{version}.json")];
+        if !PARTLY_FROZEN.contains(version) {
             files.push(format!("backup/{version}/identity.txt"));
         }
-        for (attribute, kind) in [
-            ("point_in_time_recovery", "deltas"),
-            ("certificate_revocation", "revocation"),
-            ("read_only_user", "records"),
-            ("etcd_backup_schedule.talos", "talos-records"),
-        ] {
-            files.extend(items.contains(attribute).then(|| format!("{kind}/{version}")));
-        }
+        let interface = fixtures.join(format!("interfaces/{version}.txt"));
+        let items = fs::read_to_string(interface).unwrap_or_default();
+        assert!(!items.is_empty() || *version != versions[0], "{version} lacks its interfaces");
+        let resources = items.lines().filter_map(|line| line.strip_prefix("resource "));
+        types.extend(resources.filter(|item| !item.contains('.')));
+        let kinds = LATER_KINDS.iter().filter(|(_, since)| parse(version) >= parse(since));
+        files.extend(kinds.map(|(kind, _)| format!("{kind}/{version}")));
         files.extend(types.iter().map(|name| format!("state/{name}-{version}.json")));
         for file in files {
             let path = fixtures.join(file);

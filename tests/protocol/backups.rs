@@ -148,11 +148,13 @@ async fn a_cluster_is_not_destroyed_with_its_only_snapshot_in_a_cache() -> Outco
     let mut snapshot_config = snapshot.config(place());
     snapshot_config.set("cluster", Value::unknown());
     for found in [lifecycle.validate(&config).await?, snapshot.validate(&snapshot_config).await?] {
-        assert_eq!(errors(&found), [""; 0]);
-        let warns = found.iter().any(|found| found.detail.contains(directory));
-        assert!(warns, "{found:?}");
+        assert!(errors(&found).concat().contains(directory), "{found:?}");
     }
+    // A state of an earlier release may have it.
+    let in_cache = config.get("final_snapshot").clone();
+    config.set("final_snapshot", Value::Null);
     lifecycle.stored.state = as_if_applied(&lifecycle.plan(&config).await?.state);
+    lifecycle.stored.state.set("final_snapshot", in_cache);
     let refused = plan_errors(&mut lifecycle, &Value::Null).await?;
     assert!(refused.contains("Terragrunt's cache"), "{refused}");
     plugin.shutdown().await?;

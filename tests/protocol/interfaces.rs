@@ -1,6 +1,6 @@
-//! Everything that users of any release could write or parse still exists: schemas, module
-//! variables and outputs, commands and flags, and the keys of `status --json`.
-//! `tests/fixtures/README.md` describes the lists.
+//! Everything that users of the last release could write or parse still exists, unless the
+//! changelog announces its break: schemas, module variables and outputs, commands and flags, and
+//! the keys of `status --json`. `tests/fixtures/README.md` describes the lists.
 
 use std::{collections::BTreeMap, fs, path::Path};
 
@@ -14,6 +14,8 @@ use tf_plugin::tfplugin5::schema::{Block, nested_block::NestingMode};
 use tokio::process::Command;
 
 use crate::provider::{program, start};
+
+const LAST_RELEASE: &str = "0.7.0";
 
 /// Each item, such as `resource etcd_cluster.name`, with its contract, such as `required string`.
 type Interface = BTreeMap<String, String>;
@@ -245,21 +247,24 @@ async fn current() -> Result<Interface, Failure> {
 }
 
 #[tokio::test]
-async fn interfaces_of_every_release_are_intact() -> Outcome {
+async fn interfaces_of_the_last_release_break_only_as_announced() -> Outcome {
     let current = current().await?;
     if let Some(release) = frozen::release() {
         frozen::write(&format!("interfaces/{release}.txt"), render(&current))?;
     }
-    let (mut releases, mut broken) = (0, Vec::new());
-    for entry in fs::read_dir(frozen::fixtures().join("interfaces"))? {
-        let path = entry?.path();
-        let release = path.file_stem().unwrap_or_default().to_string_lossy();
-        let changes = breaking_changes(&parse(&fs::read_to_string(&path)?), &current);
-        broken.extend(changes.iter().map(|change| format!("{release}: {change}")));
-        releases += 1;
+    let directory = frozen::fixtures().join("interfaces");
+    let released = fs::read_to_string(directory.join(format!("{LAST_RELEASE}.txt")))?;
+    let announced = fs::read_to_string(directory.join("breaks.txt"))?;
+    let breaks = breaking_changes(&parse(&released), &current);
+    assert_eq!(breaks.join("\n"), announced.trim_end(), "keep it, or announce it in breaks.txt");
+
+    let changelog = fs::read_to_string(frozen::fixtures().join("../../CHANGELOG.md"))?;
+    let (news, _) = changelog.split_once(&format!("## {LAST_RELEASE}")).ok_or("its section")?;
+    for line in announced.lines() {
+        let item = line.split(' ').find(|word| word.contains('.')).ok_or("an item")?;
+        let name = item.rsplit('.').next().unwrap_or(item);
+        assert!(news.contains(&format!("`{name}")), "the changelog lacks the upgrade step: {line}");
     }
-    assert!(releases >= 4, "lists of v0 to 0.2.1 are missing");
-    assert!(broken.is_empty(), "deprecate instead:\n{}", broken.join("\n"));
     Ok(())
 }
 

@@ -13,6 +13,11 @@ use serde_json::{Value as Json, json};
 
 use crate::{Run, Workdir, cluster::Member};
 
+/// Tests share two cores, on which etcd's own timing causes elections.
+const TIMING_UNDER_LOAD: &str = "  heartbeat_interval_ms = 250\n  election_timeout_ms = 5000\n";
+
+const STANDBY: &str = r#", "2" = local.nodes["2"] }"#;
+
 const MUST_BE_READY: &str = r#"  lifecycle {
     postcondition {
       condition     = self.status == "ready"
@@ -105,8 +110,9 @@ impl Site {
     }
 
     /// Puts an example of the repository into the working directory. The quickstart's cluster loses
-    /// its `version`, so that tests cover the default and can set their own. Each cluster gets a
-    /// postcondition, so that every apply of a test must leave a healthy cluster.
+    /// its `version`, so that tests cover the default and can set their own. Its CA loses the
+    /// standby, so that tests can use any number of hosts. Each cluster gets a postcondition, so
+    /// that every apply of a test must leave a healthy cluster.
     pub fn example(&self, name: &str) -> Result<(), Box<dyn Error>> {
         let from =
             Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples").join(name).join("main.tf");
@@ -114,11 +120,17 @@ impl Site {
             "  version             = \"{}\"\n",
             lab::peers::program::Program::newest("etcd")?.version
         );
+        let mut example = fs::read_to_string(from)?;
+        if name == "quickstart" {
+            assert!(example.contains(STANDBY), "the quickstart's CA has a standby");
+            example = example.replace(STANDBY, " }\n  active_node         = \"1\"");
+        }
         let mut text = String::new();
-        for line in fs::read_to_string(from)?.split_inclusive('\n') {
+        for line in example.split_inclusive('\n') {
             text += line;
             if line.starts_with("resource \"etcd_cluster\"") {
                 text += MUST_BE_READY;
+                text += if name == "quickstart" { TIMING_UNDER_LOAD } else { "" };
             }
         }
         assert!(

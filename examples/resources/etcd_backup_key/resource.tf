@@ -30,7 +30,6 @@ resource "etcd_cluster" "k8s" {
 }
 
 resource "etcd_step_ca" "main" {
-  name        = "main"
-  nodes       = { "1" = { host = "10.0.1.10" } }
-  active_node = "1"
+  name  = "main"
+  nodes = { "1" = { host = "10.0.1.10" }, "2" = { host = "10.0.1.11" } }
 }

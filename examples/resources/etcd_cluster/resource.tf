@@ -11,9 +11,8 @@ resource "etcd_cluster" "k8s" {
 }
 
 resource "etcd_step_ca" "main" {
-  name        = "main"
-  nodes       = { "1" = { host = "10.0.1.10" } }
-  active_node = "1"
+  name  = "main"
+  nodes = { "1" = { host = "10.0.1.10" }, "2" = { host = "10.0.1.11" } }
 }
 
 # The flags for kube-apiserver on the first node's host. For the other hosts, use `members`.

@@ -1,9 +1,8 @@
 # IPv6-only hosts
 
 resource "etcd_step_ca" "main" {
-  name        = "main"
-  nodes       = { "1" = { host = "2001:db8::10" } }
-  active_node = "1"
+  name  = "main"
+  nodes = { "1" = { host = "2001:db8::10" }, "2" = { host = "2001:db8::11" } }
 }
 
 # If host is a DNS name, address sets the IP address that etcd listens on.

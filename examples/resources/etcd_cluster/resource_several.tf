@@ -10,9 +10,8 @@ locals {
 
 # The clusters share a CA, but each one accepts only its own client certificates.
 resource "etcd_step_ca" "main" {
-  name        = "main"
-  nodes       = { "1" = local.nodes["1"] }
-  active_node = "1"
+  name  = "main"
+  nodes = { "1" = local.nodes["1"], "2" = local.nodes["2"] }
 }
 
 resource "etcd_cluster" "k8s" {

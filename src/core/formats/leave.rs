@@ -7,14 +7,12 @@
 //! So each write of an apply records the controller's time in the host's ledger, before a member
 //! can start there. A printed command carries the time as of which it is right, and is refused on
 //! a host that an apply has written to since.
-//!
-//! A host that was down during an upgrade has an earlier helper, which must accept the command. It
-//! ignores [`VARIABLE`], and with `--forgotten` it takes [`WORD`] for a resource that is absent.
 
 /// Precedes the time among the pairs of `OWNER ID`.
 pub const WORD: &str = "as-of";
 
-/// Holds the time in the environment.
+/// Holds the time in the commands that 0.7.0 printed. They live on in tickets, and would run
+/// unguarded if the helper ignored it.
 pub const VARIABLE: &str = "ETCD_NODE_AS_OF";
 
 /// The time as of which a command is right, in Unix milliseconds by the controller's clock.

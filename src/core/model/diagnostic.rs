@@ -14,8 +14,8 @@ pub struct Diagnostic {
     pub cause: String,
     /// What to do next; may be empty.
     pub hint: String,
-    /// See [`Diagnostics::error_if_new`].
-    pub is_error_if_new: bool,
+    /// See [`Diagnostics::error_if_configured`].
+    pub is_error_if_configured: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,7 +37,7 @@ impl Diagnostic {
             summary: summary.into(),
             cause: cause.into(),
             hint: String::new(),
-            is_error_if_new: false,
+            is_error_if_configured: false,
         }
     }
 
@@ -117,27 +117,24 @@ impl Diagnostics {
         self.push(Diagnostic::warning(summary, cause).at(path))
     }
 
-    /// Reports a wrong value that an earlier release accepted. It is a warning, which
-    /// [`Self::errors_since`] turns into an error unless the state has the same value.
-    pub fn error_if_new(
+    /// Reports a wrong value that a state may have. It is a warning, so that such a state can still
+    /// be read and destroyed, until [`Self::of_configuration`] turns it into an error.
+    pub fn error_if_configured(
         &mut self,
         path: impl Into<Path>,
         summary: impl Into<String>,
         cause: impl Into<String>,
     ) {
-        self.warning(path, summary, cause).is_error_if_new = true;
+        self.warning(path, summary, cause).is_error_if_configured = true;
     }
 
-    /// Like [`Self::errors`], but first turns each warning of [`Self::error_if_new`] into an error
-    /// unless `before` has it too.
+    /// Turns each warning of [`Self::error_if_configured`] into an error.
     #[must_use]
-    pub fn errors_since(mut self, before: &Self) -> Self {
-        for diagnostic in &mut self.0 {
-            if diagnostic.is_error_if_new && !before.0.contains(diagnostic) {
-                diagnostic.severity = Severity::Error;
-            }
+    pub fn of_configuration(mut self) -> Self {
+        for diagnostic in self.0.iter_mut().filter(|one| one.is_error_if_configured) {
+            diagnostic.severity = Severity::Error;
         }
-        self.errors()
+        self
     }
 
     /// Adds an error for each attribute that changes in the same apply as `what`, which needs a

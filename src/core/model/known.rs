@@ -19,7 +19,7 @@ impl Diagnostics {
     /// reported already. Warnings wait until everything is known.
     pub fn extend_known(&mut self, found: Self, config: &Value) {
         for diagnostic in found.0 {
-            let refuses = diagnostic.is_error() || diagnostic.is_error_if_new;
+            let refuses = diagnostic.is_error() || diagnostic.is_error_if_configured;
             if refuses && is_known(at(config, &diagnostic.path)) && !self.0.contains(&diagnostic) {
                 self.0.push(diagnostic);
             }

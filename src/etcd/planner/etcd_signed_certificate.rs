@@ -56,7 +56,8 @@ pub struct Issued {
     /// The PEM-encoded certificate, followed by the intermediate certificate that signed it.
     #[tf(computed)]
     pub certificate: Attr<String>,
-    /// The PEM-encoded root certificate of the cluster's CA.
+    /// The PEM-encoded root certificate of the cluster's CA. During a CA rotation, it has all the
+    /// `trusted_roots` of the cluster.
     #[tf(computed)]
     pub root_certificate: Attr<String>,
     /// When the certificate or its intermediate expires, in RFC 3339 format.
@@ -89,7 +90,10 @@ impl Config {
 
     /// Whether the certificate in `prior` can stay.
     pub fn keeps_certificate(&self, prior: &Self) -> bool {
-        prior.issued.status.as_deref() == Some(READY) && prior.inputs() == self.inputs()
+        let roots = |config: &Self| config.cluster.member(|cluster| &cluster.trusted_roots);
+        prior.issued.status.as_deref() == Some(READY)
+            && prior.inputs() == self.inputs()
+            && roots(prior) == roots(self)
     }
 
     /// The values that determine the certificate. Other changes of the cluster do not affect it.

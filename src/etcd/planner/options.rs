@@ -8,6 +8,7 @@ mod chosen;
 mod config;
 pub(crate) mod found;
 mod page;
+mod timing;
 mod token;
 mod unusable;
 mod value;
@@ -70,6 +71,14 @@ impl EtcdOption {
 
     /// The description of its attribute.
     fn description(&self) -> String {
+        if let Some(initial) = initial(self.name) {
+            return format!(
+                "{} Default: {initial} for a new cluster, which then keeps its value. One that \
+                 adopts or joins members gets {}.",
+                self.about,
+                self.default.unwrap_or_default()
+            );
+        }
         let default = self.default.unwrap_or("none").trim_matches('"');
         format!("{} Default: `{default}`.", self.about)
     }
@@ -193,6 +202,21 @@ fn find(name: &str) -> Option<&'static EtcdOption> {
         None => option.name == plain || option.names.contains(&Some(name)),
     };
     OPTIONS.iter().find(matches)
+}
+
+const HEARTBEAT: &str = "heartbeat-interval";
+const ELECTION: &str = "election-timeout";
+
+const INITIAL_HEARTBEAT_MS: u64 = 100;
+const INITIAL_ELECTION_MS: u64 = 1_000;
+
+/// The value of this option in a new cluster, if the state stores it.
+fn initial(option: &str) -> Option<u64> {
+    match option {
+        HEARTBEAT => Some(INITIAL_HEARTBEAT_MS),
+        ELECTION => Some(INITIAL_ELECTION_MS),
+        _ => None,
+    }
 }
 
 /// Any non-negative integer that etcd can represent.

@@ -125,7 +125,7 @@ fn instructions(action: &Action, cli: &str, ssh: &dyn Fn(&str) -> String) -> Vec
         Action::RestoreBackup => vec!["See docs/guides/backup-and-restore.md#5-restore".into()],
         Action::Resume(host) => vec![format!("{} sudo {TIMER_HELPER} resume", ssh(host))],
         Action::CheckSsh(host) => vec![format!("{} uptime", ssh(host))],
-        Action::Inspect { host, command } => vec![format!("{} sudo {command}", ssh(host))],
+        Action::OnHost { host, command } => vec![format!("{} sudo {command}", ssh(host))],
     }
 }
 

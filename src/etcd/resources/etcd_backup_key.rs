@@ -128,7 +128,7 @@ impl Resource<Config> for EtcdBackupKey {
         Box::pin(async move {
             let is_creation = change.is_creation();
             let mut planned = change.planned;
-            let mut diagnostics = planned.check().errors_since(&change.prior.check());
+            let mut diagnostics = planned.check().of_configuration().errors();
             planned.drift = Vec::new().into();
             if is_creation {
                 planned.arn = Attr::unknown();

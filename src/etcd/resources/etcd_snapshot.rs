@@ -272,7 +272,7 @@ impl Resource<Config> for EtcdSnapshot {
             diagnostics.extend(local_directory::check(&config.local));
             diagnostics.extend(kms::check(storage));
             diagnostics.extend(check_source(config));
-            diagnostics.extend(storage.near_misses());
+            diagnostics.extend(storage.near_misses().of_configuration());
             diagnostics
         })
     }
@@ -288,8 +288,7 @@ impl Resource<Config> for EtcdSnapshot {
     fn plan(&self, change: Change<Config>) -> BoxFuture<'_, Plan<Config>> {
         Box::pin(async move {
             let mut planned = change.planned;
-            let accepted = change.prior.storage.near_misses();
-            let mut diagnostics = planned.storage.near_misses().errors_since(&accepted);
+            let mut diagnostics = planned.storage.near_misses().of_configuration().errors();
             if needs_new_snapshot(&change.prior, &planned) {
                 diagnostics.extend(passphrase::check(&change.config.storage));
                 diagnostics.extend(change.config.storage.missing_secrets().warning());

@@ -28,6 +28,7 @@ mod remote;
 mod restore;
 mod secrets_hint;
 mod state_index;
+mod stored;
 mod x509;
 
 pub use clock::simulate_clock;

@@ -1,11 +1,6 @@
 //! The time limit and the result that cluster backups and CA backups share.
 
-use std::time::Duration;
-
 use crate::failure::Failed;
-
-/// The time limit of a backup, before the allowance for its size.
-pub(super) const BASE_TIMEOUT: Duration = Duration::from_mins(2);
 
 pub(super) struct CompletedBackup {
     pub(super) text: String,

@@ -8,7 +8,7 @@ use store::Destinations;
 use tokio::sync::mpsc;
 
 use super::{
-    attempt::{BASE_TIMEOUT, CompletedBackup, local_copy_skipped_warning},
+    attempt::{CompletedBackup, local_copy_skipped_warning},
     claim::{self, Turn},
     destination::{directory, open, store_failure},
     job, stock,
@@ -69,7 +69,7 @@ pub(super) async fn attempt(
         return Ok(done(text, before.object, signs));
     }
     let claim_bucket = if is_forced { None } else { bucket.as_ref() };
-    let turn = claim::turn(root, claim_bucket, &folder, job, taken_ms, BASE_TIMEOUT).await;
+    let turn = claim::turn(root, claim_bucket, &folder, job, taken_ms).await;
     let turn = turn.map_err(store_failure)?;
     if let Turn::Taken(name) = &turn
         && !job::must_verify_settings(root, job)

@@ -2,7 +2,8 @@
 //!
 //! Every host runs the timer. The first to create the claim object for this minute takes the
 //! backup. The others wait, and take over if it fails or dies. The credentials for writing cannot
-//! read objects, so all state is encoded in object names.
+//! read objects, so all state is encoded in object names and their times. A backup may take any
+//! time, so its host rewrites an object every minute to show that it is still working.
 
 use std::time::Duration;
 
@@ -24,6 +25,13 @@ const STAGGER: Duration = Duration::from_secs(20);
 
 /// The suffix of the object with which a claim's holder reports failure.
 const FAILED: &str = "failed";
+
+/// The suffix of the object with which it reports that it is still working, and how often.
+const ALIVE: &str = "alive";
+const ALIVE_INTERVAL: Duration = Duration::from_mins(1);
+
+/// How long a holder may be silent before another host takes over.
+const MAX_SILENCE: Duration = Duration::from_secs(150);
 
 /// The log message for [`Turn::Unclaimed`].
 const UNCLAIMED: &str = "the store does not support conditional writes: hosts start at staggered \
@@ -48,12 +56,11 @@ pub(super) async fn turn(
     folder: &str,
     job: &Job,
     now_ms: i64,
-    limit: Duration,
 ) -> Result<Turn, Error> {
     let Some(bucket) = bucket else {
         return Ok(Turn::Unclaimed);
     };
-    let turn = claim(bucket, folder, job, now_ms / 60_000 * 60, limit).await?;
+    let turn = claim(bucket, folder, job, now_ms / 60_000 * 60, MAX_SILENCE).await?;
     if turn == Turn::Unclaimed {
         report::log(root, &job.name, UNCLAIMED);
     }
@@ -61,7 +68,7 @@ pub(super) async fn turn(
 }
 
 /// Waits until this host is elected for `minute_s` or another has finished. `limit` is how long a
-/// holder may take.
+/// holder may be silent.
 async fn claim(
     bucket: &Bucket,
     folder: &str,
@@ -101,7 +108,7 @@ async fn claim(
             }
             return Ok(if is_exclusive { Turn::Ours(claim) } else { Turn::Unclaimed });
         }
-        let since = Instant::now();
+        let (mut since, mut alive_s) = (Instant::now(), None);
         let mut pause = FIRST_POLL_INTERVAL;
         while since.elapsed() < limit {
             sleep(pause).await;
@@ -109,12 +116,41 @@ async fn claim(
             if let Some(name) = taken().await? {
                 return Ok(Turn::Taken(name));
             }
-            if !bucket.list(&format!("{claim}.{FAILED}")).await?.is_empty() {
+            let signs = bucket.list(&format!("{claim}.")).await?;
+            let written_s = |name| Some(signs.iter().find(|sign| sign.path == name)?.written_s);
+            if written_s(FAILED).is_some() {
                 break;
+            }
+            if written_s(ALIVE) != alive_s {
+                (since, alive_s) = (Instant::now(), written_s(ALIVE));
             }
         }
         round += 1;
     }
+}
+
+/// Keeps the claim of `turn` while `work` runs, and releases it if that fails.
+pub(super) async fn hold<T, E>(
+    bucket: Option<&Bucket>,
+    turn: &Turn,
+    work: impl Future<Output = Result<T, E>>,
+) -> Result<T, E> {
+    let (Some(bucket), Turn::Ours(claim)) = (bucket, turn) else { return work.await };
+    let report_alive = async {
+        loop {
+            sleep(ALIVE_INTERVAL).await;
+            // If this fails, another host may take the backup too.
+            let _ = bucket.replace(&format!("{claim}.{ALIVE}"), Vec::new()).await;
+        }
+    };
+    let result = tokio::select! {
+        result = work => result,
+        never = Box::pin(report_alive) => never,
+    };
+    if result.is_err() {
+        release(bucket, claim).await;
+    }
+    result
 }
 
 /// Releases a claim, so that another host can take over immediately.
@@ -170,6 +206,7 @@ mod tests {
                 deletes_versions: false,
             },
             cleans_bucket: false,
+            cleans_new_bucket_since_s: None,
             secrets_file: None,
             ca_directory: None,
             talos: None,

@@ -11,7 +11,7 @@ use formats::{
     timestamp::rfc3339,
 };
 use store::{Bucket, NewDelta};
-use tokio::{sync::mpsc, task::spawn_blocking, time::timeout};
+use tokio::{sync::mpsc, task::spawn_blocking};
 
 use super::{
     backlog,
@@ -36,8 +36,8 @@ use crate::{
 /// The name of an empty object that tests write access to the folder of the deltas.
 const WRITE_TEST: &str = "write-test";
 
-/// The time limit of one delta.
-const DELTA_TIMEOUT: Duration = Duration::from_mins(10);
+/// How long a run waits for another one on this host.
+const LOCK_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Saves the changes since the last delta of the schedule `name`, unless another host has saved
 /// them in this interval and `is_forced` is false.
@@ -112,9 +112,9 @@ async fn continue_chain(
 ) -> Result<Entry, Failed> {
     let place = root.clone();
     let name = format!("deltas/{}", job.name);
-    let taken = spawn_blocking(move || lock::take(&place, &name, "deltas", DELTA_TIMEOUT)).await;
+    let taken = spawn_blocking(move || lock::take(&place, &name, "deltas", LOCK_TIMEOUT)).await;
     let _lock = taken.map_err(|error| Failed::internal("deltas", error))??;
-    let gap = match save_with_timeout(root, job, secrets, bucket, &[]).await? {
+    let gap = match save_with_fallback(root, job, secrets, bucket, &[]).await? {
         Saved::Delta(delta) => return Ok(delta),
         Saved::Gap(gap) => gap,
     };
@@ -166,7 +166,7 @@ async fn start_chain(
                 backup.await
             }
         };
-        let gap = match save_with_timeout(root, job, secrets, bucket, &spool).await? {
+        let gap = match save_with_fallback(root, job, secrets, bucket, &spool).await? {
             Saved::Delta(delta) => return Ok(delta),
             Saved::Gap(gap) => gap,
         };
@@ -191,22 +191,14 @@ fn broken_chain_failure(job: &Job, gap: &str, why: &str) -> Failed {
     ))
 }
 
-async fn save_with_timeout(
+async fn save_with_fallback(
     root: &Root,
     job: &Job,
     secrets: &Secrets,
     bucket: &Bucket,
     spool: &[Spooled],
 ) -> Result<Saved, Failed> {
-    let saved = timeout(
-        DELTA_TIMEOUT,
-        Bucket::with_md5_fallback(Some(bucket), || save(root, job, secrets, bucket, spool)),
-    )
-    .await;
-    saved.map_err(|_| {
-        let message = format!("saving the delta timed out after {} s", DELTA_TIMEOUT.as_secs());
-        Failed::new(Kind::Deadline, job.cluster.as_str(), message)
-    })?
+    Bucket::with_md5_fallback(Some(bucket), || save(root, job, secrets, bucket, spool)).await
 }
 
 enum Saved {

@@ -6,23 +6,40 @@ use std::collections::BTreeSet;
 use formats::backup::{
     BackupName, Catalogue, Job, Listed, Secrets,
     delta::{self, expiry},
-    expired,
+    expired, has_backup_before,
 };
 use store::{Bucket, Deleted, Error};
 
 use super::{chain, destination, report};
 use crate::{clock, ensure::check_mounted, files::root::Root};
 
+/// How far the clock of a host may be behind that of the controller.
+const MAX_CLOCK_SKEW_S: i64 = 600;
+
 /// Prunes the bucket if this host is responsible for it, regardless of which host took the backup.
 pub(super) async fn bucket(root: &Root, job: &Job, secrets: &Secrets) -> Option<String> {
-    if !job.cleans_bucket {
+    if !job.prunes_bucket() {
         return None;
     }
     let s3 = job.s3.as_ref()?;
     let folder = job.folder();
     let credentials = secrets.deleting.as_ref().or(secrets.writing.as_ref());
+    let bucket = match Bucket::open(s3, credentials).await {
+        Ok(bucket) => bucket,
+        Err(error) => return log_result(root, job, Err(error)),
+    };
+    if let Some(since_s) = job.cleans_new_bucket_since_s {
+        let files = match bucket.list(&folder).await {
+            Ok(files) => files,
+            Err(error) => return log_result(root, job, Err(error)),
+        };
+        if has_backup_before(&files, chain::owner(job), since_s - MAX_CLOCK_SKEW_S) {
+            let text = "Expired backups were not deleted, because the bucket has backups from \
+                        before this schedule was created. Set retention.node to delete them.";
+            return Some(text.to_owned());
+        }
+    }
     let deleted = async {
-        let bucket = Bucket::open(s3, credentials).await?;
         let (needed, deltas) = deltas(&bucket, job, &folder).await?;
         let select = |files: &[Listed]| {
             let mut paths = expired_paths(job, files);

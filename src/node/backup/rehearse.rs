@@ -21,7 +21,7 @@ use formats::{
     timestamp::rfc3339,
 };
 use store::{Bucket, Checked, DecryptingReader, KmsCiphertext, KmsClients, MAX_MANIFEST_BYTES};
-use tokio::{process::Command, task::spawn_blocking, time::timeout};
+use tokio::{process::Command, task::spawn_blocking, time::Instant};
 
 use super::{
     destination::{open, store_failure},
@@ -49,8 +49,8 @@ const CHUNK_BYTES: usize = 256 << 10;
 const DATA_COPIES: u64 = 2;
 const WAL_BYTES: u64 = 64 << 20;
 
-/// The time limit of one restore before the allowance for its size, and the lowest expected
-/// throughput.
+/// The time limit for starting on the restored data before the allowance for its size, and the
+/// lowest expected throughput of the disk. Downloads end only if they stall.
 const BASE_TIMEOUT: Duration = Duration::from_mins(5);
 const MIN_BYTES_PER_SECOND: u64 = 2 << 20;
 
@@ -139,8 +139,6 @@ async fn restore(
     }
     let place = root.at(WORK_DIRECTORY).join(job.name.as_str());
     let prepared = prepare(&place, manifest.size);
-    // The backup is restored twice.
-    let limit = 2 * (BASE_TIMEOUT + Duration::from_secs(manifest.size / MIN_BYTES_PER_SECOND));
     let test = RestoreTest { root, job, place: &place, manifest: &manifest };
     let result = async {
         prepared?;
@@ -155,10 +153,7 @@ async fn restore(
             (None, _) => test.sign().await,
         }
     };
-    let result = timeout(limit, Box::pin(result)).await.unwrap_or_else(|_| {
-        let message = format!("the restore test timed out after {} s", limit.as_secs());
-        Err(Failed::new(Kind::Deadline, "rehearsal", message))
-    });
+    let result = Box::pin(result).await;
     let _ = fs::remove_dir_all(&place);
     result
 }
@@ -378,7 +373,14 @@ impl RestoreTest<'_> {
             timeout_ms: 10_000,
             ..EtcdQuery::default()
         };
+        let limit = BASE_TIMEOUT + Duration::from_secs(self.manifest.size / MIN_BYTES_PER_SECOND);
+        let started = Instant::now();
         let fact = loop {
+            if started.elapsed() > limit {
+                let message =
+                    format!("etcd did not serve the restored data in {} s", limit.as_secs());
+                return Err(Failed::new(Kind::Deadline, "rehearsal", message));
+            }
             if let Ok(Some(status)) = member.try_wait() {
                 let message = format!("etcd exited on the restored data: {status}");
                 return Err(Failed::new(Kind::CommandFailed, "rehearsal", message));

@@ -10,7 +10,7 @@ use store::{Bucket, Destinations, Written};
 
 use super::{
     access,
-    attempt::{BASE_TIMEOUT, CompletedBackup, Part, local_copy_skipped_warning},
+    attempt::{CompletedBackup, Part, local_copy_skipped_warning},
     ca, chain,
     claim::{self, Turn},
     destination::{directory, open, store_failure},
@@ -26,12 +26,12 @@ use crate::{
     clock,
     failure::Failed,
     files::root::Root,
-    proto::{BackUpRequest, BackUpResponse, failure::Kind},
+    proto::{BackUpRequest, BackUpResponse},
     state::lock,
 };
 
-/// The lowest expected throughput to a store.
-const MIN_BYTES_PER_SECOND: u64 = 2 << 20;
+/// How long a run waits for another one of its schedule on this host.
+const LOCK_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Why a schedule runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -137,15 +137,14 @@ async fn back_up_and_prune(
     // Prune first, because the backup may need the space.
     let prunes = occasion != Occasion::AfterRestore;
     let prune_warning = if prunes { prune::directory(root, job) } else { None };
-    let is_forced = occasion != Occasion::Timer;
-    let mut done = Box::pin(attempt(root, job, secrets, is_forced, talos)).await?;
+    let mut done = Box::pin(attempt(root, job, secrets, occasion, talos)).await?;
     if let Err(failed) = Box::pin(access::save(root, job, secrets)).await {
         let text = format!("The users, roles and revocations were not saved: {failed}.");
         done.warnings.push((Part::Users, text));
     }
     let of_bucket = if !prunes {
         None
-    } else if job.cleans_bucket
+    } else if job.prunes_bucket()
         && let Some(why) = unconfirmed
     {
         Some(format!("Expired backups were not deleted: {why}."))
@@ -163,8 +162,14 @@ async fn keep_local_copy(root: &Root, job: &Job, secrets: &Secrets, marker: &str
     let mut failed = standing::superseded_failure(job, marker);
     if job.directory.is_some() && job.ca_directory.is_none() {
         prune::directory(root, job);
-        let copy =
-            Box::pin(attempt(root, &Job { s3: None, ..job.clone() }, secrets, true, None)).await;
+        let copy = Box::pin(attempt(
+            root,
+            &Job { s3: None, ..job.clone() },
+            secrets,
+            Occasion::OnDemand,
+            None,
+        ))
+        .await;
         failed = with_local_copy(failed, copy.ok().map(|done| done.place).as_deref());
     }
     let text = failed.with_hint();
@@ -244,7 +249,7 @@ async fn lock_schedule(root: &Root, name: &Name) -> Result<lock::Lock, Failed> {
     let root = root.clone();
     let lock = format!("backup/{name}");
     let taken =
-        tokio::task::spawn_blocking(move || lock::take(&root, &lock, "backup", BASE_TIMEOUT));
+        tokio::task::spawn_blocking(move || lock::take(&root, &lock, "backup", LOCK_TIMEOUT));
     taken.await.map_err(|error| Failed::internal("backup", error))?
 }
 
@@ -269,9 +274,10 @@ async fn attempt(
     root: &Root,
     job: &Job,
     secrets: &Secrets,
-    is_forced: bool,
+    occasion: Occasion,
     talos: Option<talos_etcd::Source>,
 ) -> Result<CompletedBackup, Failed> {
+    let is_forced = occasion != Occasion::Timer;
     if let Some(directory) = &job.ca_directory {
         return ca::attempt(root, job, secrets, is_forced, directory).await;
     }
@@ -283,7 +289,6 @@ async fn attempt(
         None => Origin::member(root, job, is_forced).await?,
     };
     let size = source.size_bytes();
-    let limit = BASE_TIMEOUT + Duration::from_secs(size / MIN_BYTES_PER_SECOND);
     let folder = job.folder();
     let must_verify_settings = job::must_verify_settings(root, job);
     // The timeline of the deltas depends on the configured settings, and the clone of the job below
@@ -291,6 +296,11 @@ async fn attempt(
     let configured = job;
     let mut warnings = source.warnings();
     let mut job = job.clone();
+    if occasion != Occasion::AfterRestore
+        && let Some(text) = stock::make_room(root, &job, size)
+    {
+        report::log(root, &job.name, &text);
+    }
     if let Err(failed) = check_directory(root, &job, size) {
         if bucket.is_none() {
             return Err(failed);
@@ -300,17 +310,14 @@ async fn attempt(
     }
     let job = &job;
     let claim_bucket = if is_forced { None } else { bucket.as_ref() };
-    // A holder aborts at `limit`, so no host takes over from one that is still working.
-    let turn =
-        claim::turn(root, claim_bucket, &folder, job, clock::now_ms(), limit + BASE_TIMEOUT / 4);
+    let turn = claim::turn(root, claim_bucket, &folder, job, clock::now_ms());
     let turn = match turn.await {
         Ok(turn) => turn,
         // The bucket is unavailable, but a local copy is better than none.
         Err(error) if job.directory.is_some() => {
             let failed = store_failure(error);
             let take = take(root, job, secrets, None, &folder, &source);
-            let written = tokio::time::timeout(limit, Box::pin(take)).await;
-            let written = written.ok().and_then(Result::ok);
+            let written = Box::pin(take).await.ok();
             let place = written.map(|written| local_path(root, job, &written.name));
             return Err(with_local_copy(failed, place.as_deref()));
         }
@@ -334,18 +341,7 @@ async fn attempt(
     let take = Bucket::with_md5_fallback(bucket.as_ref(), || {
         take(root, job, secrets, bucket.as_ref(), &folder, &source)
     });
-    let taken = if let Ok(taken) = tokio::time::timeout(limit, Box::pin(take)).await {
-        taken
-    } else {
-        let message = format!("the backup timed out after {} s", limit.as_secs());
-        Err(Failed::new(Kind::Deadline, job.cluster.as_str(), message))
-    };
-    if taken.is_err()
-        && let Turn::Ours(claim) = &turn
-        && let Some(bucket) = &bucket
-    {
-        claim::release(bucket, claim).await;
-    }
+    let taken = claim::hold(bucket.as_ref(), &turn, Box::pin(take)).await;
     let written = taken?;
     // Only the host that took the backup checks the previous one. A backup on demand skips the
     // check, because it is the remedy for the warning.

@@ -2,11 +2,12 @@
 
 use std::path::Path;
 
-use formats::backup::{Catalogue, Job};
+use formats::backup::{Catalogue, Job, to_make_room};
 use store::Bucket;
 
 use super::{
     attempt::{Part, Warning},
+    chain,
     destination::{directory, store_failure},
     job,
 };
@@ -52,6 +53,23 @@ fn required_bytes(size: u64) -> u64 {
     2 * size + WAL_RESERVE_BYTES
 }
 
+/// Deletes the schedule's oldest local backups, if that lets a copy of `size` bytes fit. A new
+/// backup is worth more than an old one. Returns what to log.
+pub(super) fn make_room(root: &Root, job: &Job, size: u64) -> Option<String> {
+    let (path, directory) = (job.directory.as_ref()?, directory(root, job)?);
+    let missing = required_bytes(size).saturating_sub(disk_space::free_bytes(&root.at(path)));
+    if missing == 0 || check_mounted(root, path).is_err() {
+        return None;
+    }
+    let files = directory.list().unwrap_or_default();
+    let names = to_make_room(&files, chain::owner(job), job.retention.keep_last, missing)?;
+    let paths = names.iter().flat_map(|name| [name.manifest(), name.snapshot()]);
+    Some(match directory.delete(&paths.collect::<Vec<_>>()) {
+        Ok(()) => format!("deleted the {} oldest backups in {path} to make room", names.len()),
+        Err(error) => format!("could not make room: {error}"),
+    })
+}
+
 /// Fails if the directory's disk is not mounted, or lacks the space for a copy of `size` bytes.
 pub(super) fn check_directory(root: &Root, job: &Job, size: u64) -> Result<(), Failed> {
     let Some(directory) = &job.directory else {
@@ -69,7 +87,7 @@ pub(super) fn check_directory(root: &Root, job: &Job, size: u64) -> Result<(), F
         needed >> 20
     );
     Err(Failed::new(Kind::DiskFull, directory, message)
-        .hint("Free up space there, or lower `retention.days`."))
+        .hint("Free up space there, or lower `retention.keep_last`."))
 }
 
 /// How many backups like the schedule's newest fit in its directory once its older ones have

@@ -79,7 +79,7 @@ mod soak {
         let apply = site.apply()?;
         assert_eq!(apply.code, 1, "{apply}");
         apply.expect_output("Leftovers of a deleted cluster demo are on");
-        let leave = command(&apply, "sudo env ETCD_NODE_AS_OF=");
+        let leave = command(&apply, "sudo /opt/etcd-node/current/etcd-node leave ");
         third.root_text(&["sh", "-ec", leave.trim_start_matches("sudo ")])?;
         site.write("main.tf", &text)?;
         site.apply()?.expect_ok();

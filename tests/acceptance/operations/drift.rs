@@ -442,7 +442,7 @@ mod soak {
         let plan = site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
         plan.expect_output("Another cluster demo is on");
-        let leave = command(&plan, "sudo env ETCD_NODE_AS_OF=");
+        let leave = command(&plan, "sudo /opt/etcd-node/current/etcd-node leave ");
         run(leave.trim_start_matches("sudo "))?;
         back()?;
         site.down()

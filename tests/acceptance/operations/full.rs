@@ -1,7 +1,7 @@
 //! A database that reached its quota accepts writes again.
 
 use lab::{HostSpec, Release};
-use tests::{Outcome, Site};
+use tests::{Outcome, Site, cluster::until};
 
 #[test]
 fn a_cluster_accepts_writes_again_after_its_database_was_full() -> Outcome {
@@ -10,10 +10,29 @@ fn a_cluster_accepts_writes_again_after_its_database_was_full() -> Outcome {
     site.write("main.tf", &site.with(quota)?)?;
     site.apply()?.expect_ok();
     let member = site.member(1);
+    let on_all = |command: &str| {
+        site.hosts().iter().try_for_each(|host| host.root_text(&["sh", "-ec", command]).map(drop))
+    };
+    // The test decides when the timers run.
+    on_all("systemctl stop compact-etcd-demo.timer")?;
     let value = "0".repeat(100_000);
-    let is_full = (0..400).any(|_| member.etcdctl(&["put", "large", &value]).is_err());
-    assert!(is_full, "it accepts more than its quota");
+    let fills = |writes| (0..writes).any(|_| member.etcdctl(&["put", "large", &value]).is_err());
 
+    // Twice the quota, in parts that fit between two runs.
+    for _ in 0..16 {
+        assert!(!fills(20), "the timer has not made room");
+        on_all("systemctl reset-failed; systemctl start compact-etcd-demo")?;
+    }
+    member.etcdctl(&["get", "large", "--keys-only", "--rev", "290"])?;
+
+    assert!(fills(400), "it accepts more than its quota");
+    on_all("systemctl reset-failed; systemctl start --no-block compact-etcd-demo")?;
+    until("the timers clear the alarm", || member.etcdctl(&["put", "color", "red"]).is_ok())?;
+    until("their runs end", || {
+        on_all("! systemctl is-active compact-etcd-demo | grep activating").is_ok()
+    })?;
+
+    assert!(fills(400), "it accepts more than its quota");
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
     plan.expect_output("compact the history to the current revision");
@@ -25,7 +44,7 @@ fn a_cluster_accepts_writes_again_after_its_database_was_full() -> Outcome {
 }
 
 mod soak {
-    use tests::cluster::{until, while_writing};
+    use tests::cluster::while_writing;
 
     use super::*;
 

@@ -131,8 +131,8 @@ pub(super) fn bare_etcd(home: &Home, lab: &Lab) -> Result<f64, Error> {
                 &client,
                 "--initial-cluster",
                 &initial.join(","),
-                "--heartbeat-interval=250",
-                "--election-timeout=5000",
+                "--heartbeat-interval=100",
+                "--election-timeout=1000",
             ])?;
         }
         let endpoint = format!("--endpoints=http://{}:3379", lab.hosts()[0].address());

@@ -78,7 +78,7 @@ start_member() {
         --cert-file=/etc/etcd/server.crt --key-file=/etc/etcd/server.key \
         --peer-cert-file=/etc/etcd/peer.crt --peer-key-file=/etc/etcd/peer.key \
         --{,peer-}trusted-ca-file=/etc/etcd/root.crt --{,peer-}client-cert-auth \
-        --heartbeat-interval=250 --election-timeout=5000
+        --heartbeat-interval=100 --election-timeout=1000
 }
 
 each prepare "${hosts[@]}"

@@ -24,8 +24,8 @@ rm /root/plain.db
 export ETCDCTL_ENDPOINTS=http://127.0.0.1:3379; unset ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY
 systemd-run --unit=baseline --collect --quiet $(command -v etcd) $member \
                        --listen-peer-urls=$PEER --listen-client-urls=$ETCDCTL_ENDPOINTS \
-                       --advertise-client-urls=$ETCDCTL_ENDPOINTS --heartbeat-interval=250 \
-                       --election-timeout=5000 --quota-backend-bytes=4294967296
+                       --advertise-client-urls=$ETCDCTL_ENDPOINTS --heartbeat-interval=100 \
+                       --election-timeout=1000 --quota-backend-bytes=4294967296
 for attempt in $(seq 300); do etcdctl --command-timeout=1s put baseline reached > /dev/null 2>&1 \
                        && exit; done
 journalctl --unit=baseline --lines=20 >&2; exit 1";

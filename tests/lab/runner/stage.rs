@@ -45,10 +45,7 @@ impl Stage {
     /// Splits command line arguments into stages of `all` and filters for test names. If no stage
     /// is named, all run; with filters, only those that have tests.
     pub fn choose(all: &[Self], arguments: &[String]) -> (Vec<Self>, Vec<String>) {
-        let is_named = |stage: &Self, argument: &String| {
-            // `stories` is the deprecated name.
-            stage.name() == argument || (*stage == Self::Scenarios && argument == "stories")
-        };
+        let is_named = |stage: &Self, argument: &String| stage.name() == argument;
         let mut filters = arguments.to_vec();
         filters.retain(|argument| !all.iter().any(|stage| is_named(stage, argument)));
         let mut stages = all.to_vec();
@@ -72,12 +69,11 @@ mod tests {
 
     #[test]
     fn an_argument_is_a_stage_or_a_filter() {
-        use Stage::{Build, Lint, Real, Scenarios, Tests};
+        use Stage::{Build, Lint, Real, Tests};
         assert_eq!(choose(&Stage::ALL, &[]), (Stage::ALL.into(), vec![]));
         assert_eq!(choose(&Stage::ALL, &["real", "lint"]), (vec![Lint, Real], vec![]));
         let drift = vec!["drift".to_owned()];
         assert_eq!(choose(&Stage::ALL, &["tests", "drift"]), (vec![Tests], drift.clone()));
         assert_eq!(choose(&Stage::ALL, &["drift"]), (vec![Build, Tests, Real], drift));
-        assert_eq!(choose(&Stage::SOAK, &["stories"]), (vec![Scenarios], vec![]));
     }
 }

@@ -179,6 +179,8 @@ impl Config {
         value.set("client_port", Value::integer(self.client_port));
         value.set("peer_port", Value::integer(self.peer_port));
         value.set("snapshot_count", Value::integer(i64::from(self.snapshot_count)));
+        value.set("heartbeat_interval_ms", Value::integer(250));
+        value.set("election_timeout_ms", Value::integer(5000));
         value.set("restore", restore);
         value.set("data_dir", Value::string(&self.disks.data));
         value.set("wal_dir", Value::optional_string(self.disks.wal.as_deref()));

@@ -2,7 +2,7 @@
 
 use formats::{
     etcd::member::DRAIN_UNIT,
-    leave::{AsOf, VARIABLE, WORD},
+    leave::{AsOf, WORD},
     name::NodeKey,
 };
 
@@ -27,8 +27,6 @@ impl Leave {
         let (login, arguments) =
             line.trim().strip_prefix("ssh ")?.split_once("/etcd-node leave ")?;
         let address = login.split([' ', '@']).find(|word| word.starts_with("10."))?.to_owned();
-        let variable =
-            login.split(' ').find_map(|word| word.strip_prefix(VARIABLE)?.strip_prefix('='));
         let words: Vec<&str> = arguments.split(' ').filter(|word| *word != "--forgotten").collect();
         let (guards, owners): (Vec<[&str; 2]>, Vec<[&str; 2]>) =
             words.as_chunks().0.iter().partition(|[name, _]| *name == WORD);
@@ -38,7 +36,7 @@ impl Leave {
                 .into_iter()
                 .map(|[owner, id]| (owner.to_owned(), id.to_owned()))
                 .collect(),
-            as_of: variable.or_else(|| Some(guards.first()?[1])).and_then(AsOf::parse),
+            as_of: guards.first().and_then(|[_, time]| AsOf::parse(time)),
         })
     }
 }

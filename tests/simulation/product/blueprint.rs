@@ -236,10 +236,12 @@ impl Blueprint {
             "client_port": desired.client_port,
             "peer_port": desired.peer_port,
             "snapshot_count": desired.snapshot_count,
+            "heartbeat_interval_ms": 250,
+            "election_timeout_ms": 5000,
             "admin_user": self.has(Feature::Rbac).then_some("root"),
             "certificate_revocation": self.has(Feature::Revocation).then_some(true),
             "http_gateway": self.has(Feature::Gateway).then_some(true),
-            "password_only_clients": self.is_password_only.then_some(true),
+            "client_admission": self.is_password_only.then_some("password"),
             "deletion_protection": (!self.has_default_protection).then_some(false),
             "restore": restore,
         })

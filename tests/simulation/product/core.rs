@@ -179,7 +179,7 @@ fn a_state_that_is_behind_catches_up_with_ignore_changes() {
 }
 
 #[test]
-fn a_mistyped_address_is_refused_when_it_is_new() {
+fn a_mistyped_address_is_refused_but_can_be_corrected_in_a_state() {
     run(async |mut workspace| {
         workspace.apply().await.expect("a creation");
         workspace.cluster()["server_sans"] = json!(["192.0.2.300"]);
@@ -188,8 +188,9 @@ fn a_mistyped_address_is_refused_when_it_is_new() {
         // As 0.4.0 has stored it.
         let stored = &mut workspace.state.get_mut(CLUSTER).expect("a cluster").values;
         stored.set("server_sans", Value::strings(["192.0.2.300"]));
-        let plan = workspace.cli.plan(&workspace.configuration, &workspace.state, &[]).await;
-        assert!(plan.expect("a plan").text(CLUSTER).contains("0 to 255"));
+        workspace.expect_refusal("0 to 255").await;
+        workspace.cluster()["server_sans"] = json!(["192.0.2.30"]);
+        workspace.apply().await.expect("the correction");
     });
 }
 

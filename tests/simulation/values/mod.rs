@@ -125,18 +125,18 @@ async fn buckets() {
 }
 
 #[tokio::test]
-async fn a_near_miss_is_refused_only_if_it_is_new_and_never_in_a_restore() {
+async fn a_near_miss_is_refused_except_in_a_restore() {
     for (kind, clean, near_miss) in [
         (Kind::Prefix, "prod", "./prod"),
         (Kind::BucketUrl, "https://a.example", "https://a.example/backups"),
     ] {
         for place in places_of(&[kind]) {
-            let writes = place.is_in_resource() && !place.path.contains(".restore.");
-            for (prior, is_new) in [(None, true), (Some(clean), true), (Some(near_miss), false)] {
+            let writes = place.is_in_writer() && !place.path.contains(".restore.");
+            for prior in [None, Some(clean), Some(near_miss)] {
                 let found = place.report(prior, near_miss).await;
                 assert!(text(&found).contains("Write \""), "{}", place.path);
                 let is_refused = text(&found.errors()).contains("Write \"");
-                assert_eq!(is_refused, writes && is_new, "{} after {prior:?}", place.path);
+                assert_eq!(is_refused, writes, "{} after {prior:?}", place.path);
             }
         }
     }

@@ -141,8 +141,8 @@ impl Place {
         places
     }
 
-    pub(super) fn is_in_resource(&self) -> bool {
-        matches!(self.owner, Owner::Resource(_))
+    pub(super) fn is_in_writer(&self) -> bool {
+        matches!(self.owner, Owner::Resource(_) | Owner::Action(_))
     }
 
     /// What a run reports that changes the value from `prior`, or else creates the resource. The

@@ -48,6 +48,10 @@ pub struct Job {
     pub retention: Retention,
     /// Whether this host deletes expired backups from the bucket.
     pub cleans_bucket: bool,
+    /// Like `cleans_bucket`, unless the bucket has backups of this schedule from before this time,
+    /// in Unix seconds. An earlier helper ignores it, and deletes nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cleans_new_bucket_since_s: Option<i64>,
     /// The path of the [`Secrets`](super::Secrets) file, if there are any secrets.
     pub secrets_file: Option<String>,
     /// Changes whenever the secrets change.
@@ -93,6 +97,11 @@ impl Job {
     /// The cluster's folder in the bucket.
     pub fn folder(&self) -> String {
         folder(self.s3.as_ref().map_or("", |s3| &s3.prefix), &self.cluster)
+    }
+
+    /// Whether this host is responsible for the bucket's expired backups.
+    pub fn prunes_bucket(&self) -> bool {
+        self.cleans_bucket || self.cleans_new_bucket_since_s.is_some()
     }
 
     /// The oldest format that describes this job. A helper ignores fields that it does not know,

@@ -41,6 +41,9 @@ pub use name::{BackupName, CLAIMS, FINAL_NAME, SNAPSHOT_NAME, folder};
 pub use newest::{BucketCopy, Decryption, NewestPoint};
 pub use record::{FORMAT as RECORD_FORMAT, Record};
 pub use restoration::{REVISION_BUMP, exceeds_quota, revision_flags};
-pub use retention::{ClusterSchedule, RestoreTestResult, UNFINISHED, complete, expired, retained};
+pub use retention::{
+    ClusterSchedule, RestoreTestResult, UNFINISHED, complete, expired, has_backup_before, retained,
+    to_make_room,
+};
 pub use secrets::{Credentials, SecretInventory, SecretName, Secrets, UnverifiedSecrets};
 pub use tiers::Tiers;

@@ -100,11 +100,43 @@ pub fn retained(
     let oldest_s = now_s - i64::from(retention.days) * DAY_S;
     kept.extend(backups.iter().filter(|name| name.taken_s >= oldest_s));
     kept.extend(backups.iter().take(retention.keep_last.max(1)));
-    // Also keep the newest backup that passed a restore test: all later ones may be unusable.
-    let has_passed =
-        |name: &&BackupName| matches!(rehearsed.get(*name), Some(RestoreTestResult::At(_)));
-    kept.extend(backups.iter().find(has_passed));
+    kept.extend(last_passed(&backups, &rehearsed));
     kept.into_iter().cloned().collect()
+}
+
+/// The newest backup that passed a restore test. It always stays: all later ones may be unusable.
+fn last_passed<'a>(
+    backups: &'a [BackupName],
+    rehearsed: &BTreeMap<BackupName, RestoreTestResult>,
+) -> Option<&'a BackupName> {
+    backups.iter().find(|name| matches!(rehearsed.get(*name), Some(RestoreTestResult::At(_))))
+}
+
+/// The oldest backups of one schedule that together have at least `bytes`. `None` if those that may
+/// be deleted have less.
+pub fn to_make_room(
+    files: &[Listed],
+    owner: ClusterSchedule<'_>,
+    keep_last: usize,
+    bytes: u64,
+) -> Option<Vec<BackupName>> {
+    let sizes: BTreeMap<BackupName, u64> = complete(files).into_iter().collect();
+    let backups = owned(files, owner);
+    let passed = last_passed(&backups, &rehearsed(files));
+    let (mut chosen, mut freed) = (Vec::new(), 0);
+    for name in backups.iter().skip(keep_last.max(1)).rev().filter(|name| Some(*name) != passed) {
+        if freed >= bytes {
+            break;
+        }
+        freed += sizes[name];
+        chosen.push(name.clone());
+    }
+    (freed >= bytes).then_some(chosen)
+}
+
+/// Whether the schedule has a backup from before `at_s`.
+pub fn has_backup_before(files: &[Listed], owner: ClusterSchedule<'_>, at_s: i64) -> bool {
+    owned(files, owner).iter().any(|name| name.taken_s < at_s)
 }
 
 /// The files of one schedule that can be deleted. Files of other owners are ignored.
@@ -212,6 +244,29 @@ mod tests {
         }
         let retention = keep(1, 1);
         assert_eq!(expired(&files, OURS, NOW, &retention), Vec::<String>::new());
+    }
+
+    #[test]
+    fn the_oldest_backups_make_room_if_that_is_enough() {
+        let name = |taken_s, schedule: &str| BackupName {
+            taken_s,
+            cluster_id: "0123456789abcdef".to_owned(),
+            schedule: schedule.to_owned(),
+        };
+        let names = (1..=6).map(|taken_s| name(taken_s, "own")).chain([name(0, "other")]);
+        let paths = names.flat_map(|name| [name.snapshot(), name.manifest()]);
+        let paths = paths.chain([name(2, "own").rehearsed()]);
+        let files: Vec<_> = paths.map(|path| Listed { path, size: 100, written_s: 0 }).collect();
+        let owner = ClusterSchedule { cluster_id: "0123456789abcdef", schedule: "own" };
+        let deleted = |bytes| {
+            let names = to_make_room(&files, owner, 2, bytes)?;
+            Some(names.iter().map(|name| name.taken_s).collect::<Vec<_>>())
+        };
+        assert_eq!(deleted(0), Some(vec![]));
+        assert_eq!(deleted(101), Some(vec![1, 3]));
+        assert_eq!(deleted(300), Some(vec![1, 3, 4]));
+        assert_eq!(deleted(301), None);
+        assert!(has_backup_before(&files, owner, 2) && !has_backup_before(&files, owner, 1));
     }
 
     #[test]

@@ -28,5 +28,9 @@ pub fn check_base(place: impl Into<Path>, url: &str, diagnostics: &mut Diagnosti
     };
     // The user and the query may contain a secret.
     let shown = url.rsplit('@').next().and_then(|rest| rest.split('?').next()).unwrap_or_default();
-    diagnostics.error_if_new(place, SUMMARY, format!("{shown:?} is not a valid URL: {why}."));
+    diagnostics.error_if_configured(
+        place,
+        SUMMARY,
+        format!("{shown:?} is not a valid URL: {why}."),
+    );
 }

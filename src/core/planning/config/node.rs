@@ -239,7 +239,7 @@ fn check_name(place: Path, summary: &str, text: &str, diagnostics: &mut Diagnost
     if !address::is_name(text) {
         diagnostics.error(place, summary, address::invalid(text));
     } else if address::is_mistyped(text) {
-        diagnostics.error_if_new(place, summary, address::mistyped(text));
+        diagnostics.error_if_configured(place, summary, address::mistyped(text));
     }
 }
 

@@ -23,8 +23,8 @@ pub struct Keys {
     /// bucket.
     #[tf(optional)]
     pub kms_region: Attr<String>,
-    /// Compression to apply before encryption: `zstd` or `none`. `zstd` is recommended. A restore
-    /// detects the compression by itself. Default: `none`.
+    /// Compression to apply before encryption: `zstd` or `none`. A restore detects the compression
+    /// by itself. Default: `zstd` in a new schedule of a cluster, otherwise `none`.
     #[tf(optional)]
     pub compression: Attr<String>,
 }

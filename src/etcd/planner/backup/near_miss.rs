@@ -26,7 +26,7 @@ pub fn near_misses(s3: &S3Place, kms_endpoint: &Attr<String>) -> Diagnostics {
                 "Each request adds the name of the bucket again, so backups cannot be listed. \
                  Write \"{right}\". {EXISTING_BACKUPS_NOTE}"
             );
-            diagnostics.error_if_new(place, "The endpoint includes the bucket", detail);
+            diagnostics.error_if_configured(place, "The endpoint includes the bucket", detail);
         }
     }
     let prefix = trim_value(s3.prefix.as_deref().unwrap_or_default());
@@ -38,7 +38,11 @@ pub fn near_misses(s3: &S3Place, kms_endpoint: &Attr<String>) -> Diagnostics {
              and others drop or reject it. Write \"{}\". {EXISTING_BACKUPS_NOTE}",
             names.join("/")
         );
-        diagnostics.error_if_new(Storage::S3.member(S3Place::PREFIX), "Invalid prefix", detail);
+        diagnostics.error_if_configured(
+            Storage::S3.member(S3Place::PREFIX),
+            "Invalid prefix",
+            detail,
+        );
     }
     diagnostics
 }

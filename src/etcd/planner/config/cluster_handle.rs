@@ -1,6 +1,6 @@
 //! The `cluster` object, through which other resources refer to a cluster.
 
-use model::{Attr, AttributeName, Map, Model};
+use model::{Attr, AttributeName, List, Map, Model};
 use planning::config::descriptions::ISSUER_REFERENCE;
 
 use super::issuer_handle::IssuerHandle;
@@ -26,6 +26,9 @@ pub struct ClusterHandle {
     /// `true` if clients need no certificate, otherwise null.
     #[tf(optional)]
     pub password_only_clients: Attr<bool>,
+    /// The `trusted_roots` of this resource, which client certificates inherit.
+    #[tf(optional)]
+    pub trusted_roots: List<String>,
     /// Port on which the members serve clients.
     pub client_port: Attr<i64>,
     /// Port on which the members serve their peers.
@@ -37,6 +40,14 @@ pub struct ClusterHandle {
     /// SSH settings of the nodes by node key, which dependent resources inherit.
     #[tf(optional, nested)]
     pub ssh: Map<MemberLogin>,
+}
+
+impl ClusterHandle {
+    /// The PEM-encoded roots that a client must trust. `issuer_root` is that of the cluster's CA.
+    pub fn roots_or(&self, issuer_root: String) -> String {
+        let roots = self.trusted_roots.elements().map(|pem| pem.trim_end().to_owned() + "\n");
+        Some(roots.collect::<String>()).filter(|roots| !roots.is_empty()).unwrap_or(issuer_root)
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Model)]

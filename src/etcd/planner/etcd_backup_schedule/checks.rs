@@ -5,7 +5,7 @@ use model::Diagnostics;
 use super::queries;
 use super::{
     config::Config, desired::Desired, diagnose::ineffective_retention, install::time_zones,
-    time_zone,
+    placement, shorter_retention, time_zone,
 };
 use crate::{
     backup::job_file,
@@ -28,7 +28,7 @@ pub(super) fn check(stage: Stage, view: &View) -> Diagnostics {
     check::run(&CHECKS, stage, view)
 }
 
-const CHECKS: [Check<View>; 11] = [
+const CHECKS: [Check<View>; 13] = [
     row(&[Stage::PlanChange], refuse_immutable_changes),
     // Not at plan time, because the same apply may create the new machine.
     row(&[Stage::Change], on_hosts::refuse_unreachable_new_hosts),
@@ -36,6 +36,8 @@ const CHECKS: [Check<View>; 11] = [
     row(JOINS, admission::admit_joining),
     row(CREATIONS, on_hosts::warn_resumed),
     row(&[Stage::PlanChange], check_new_paths),
+    row(&[Stage::PlanChange], shorter_retention::warn),
+    row(ALL_WRITES, placement::refuse),
     // Hosts may have changed since the plan.
     row(ALL_WRITES, hosts),
     row(&[Stage::Read, Stage::Removal], refuse_lost_ledger),

@@ -52,7 +52,7 @@ pub struct Config {
     pub storage: Storage,
     /// Directory in which each host stores the backups that it takes, in addition to `s3` or
     /// instead of it. Its parent directories must be writable only by root. Backups that are stored
-    /// only here are lost with the host.
+    /// only here are lost with the host. If the disk is full, the oldest make room.
     #[tf(optional)]
     pub directory: Attr<String>,
     /// Version number of the write-only attributes other than `talos.ca_key`. Required if any of
@@ -76,6 +76,20 @@ pub struct Config {
     /// The `s3://` URL or the directory in which the backups are stored.
     #[tf(computed)]
     pub location: Attr<String>,
+    /// The defaults that the schedule got when it was created. They do not change.
+    #[tf(computed, nested)]
+    pub defaults: Attr<DefaultsAttribute>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Model)]
+pub struct DefaultsAttribute {
+    /// Whether backups are compressed if `compression` is unset.
+    pub compresses: Attr<bool>,
+    /// Whether `directory` keeps tiers if neither `retention.days` nor `retention.node` is set.
+    pub keeps_tiers: Attr<bool>,
+    /// When the schedule was created, in Unix seconds, if its first node prunes the bucket while
+    /// `retention.node` is unset.
+    pub prunes_bucket_since: Attr<i64>,
 }
 
 /// Controls when old backups are deleted. A backup is deleted only if no rule keeps it. Backups of
@@ -83,7 +97,9 @@ pub struct Config {
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct RetentionConfig {
     /// Number of days for which every backup is kept, from 1 to 36500. Required with `hourly`,
-    /// `daily`, `weekly` or `monthly`. Default: `90` for a cluster, `365` for a CA.
+    /// `daily`, `weekly` or `monthly`. Default: `90` for a cluster, `365` for a CA. A new schedule
+    /// that prunes only its `directory` keeps 7 days, and then 30 daily, 8 weekly and 12 monthly
+    /// backups.
     #[tf(optional)]
     pub days: Attr<i64>,
     /// Number of most recent backups to keep regardless of their age, at least 1. Default: `10`.
@@ -105,9 +121,10 @@ pub struct RetentionConfig {
     /// a backup. Default: `0`.
     #[tf(optional)]
     pub monthly: Attr<i64>,
-    /// Key of the node whose host deletes expired backups from the bucket. If unset, the provider
-    /// deletes nothing there, and you can use a bucket lifecycle rule instead. Each host always
-    /// deletes its own expired backups from `directory`.
+    /// Key of the node whose host deletes expired backups from the bucket. Default: the first node,
+    /// if the schedule is created with this block and the bucket has none of its backups yet.
+    /// Otherwise nothing is deleted there, and you can use a bucket lifecycle rule instead. Each
+    /// host always deletes its own expired backups from `directory`.
     #[tf(optional)]
     pub node: Attr<String>,
     /// Whether to delete all versions of expired backups from a versioned bucket. Otherwise they
@@ -133,7 +150,8 @@ pub struct RetentionConfig {
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct RehearsalConfig {
     /// Key of the node whose host runs the restore test. The test runs only while all members are
-    /// healthy.
+    /// healthy. Default: the first node.
+    #[tf(optional)]
     pub node: Attr<String>,
     /// When to run the test, in the syntax of the top-level `schedule`. A missed or failed test is
     /// retried after a later backup. Default: `Sun 04:00`.
@@ -165,7 +183,7 @@ pub struct PointInTimeConfig {
     #[tf(optional)]
     pub interval: Attr<String>,
     /// Number of days for which recovery points are kept, from 1 to 90. The snapshots of those days
-    /// are kept too. Deltas are deleted only if `retention.node` is set. Default: `7`, or
+    /// are kept too. Deltas are deleted only by `retention.node`. Default: `7`, or
     /// `retention.days` if that is lower.
     #[tf(optional)]
     pub days: Attr<i64>,

@@ -6,6 +6,7 @@ use model::Diagnostics;
 
 use super::{
     config::{Config, RehearsalConfig, RetentionConfig},
+    defaults::{self, Defaults},
     needs::Needs,
     point_in_time::{self, Schedule},
     retention, schedule,
@@ -87,6 +88,8 @@ impl Cluster {
 /// What a client on a member's host needs to connect to that member.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Member {
+    /// The `host` of its node. Empty for a CA or a Talos cluster.
+    pub host: String,
     /// Its client URL.
     pub url: String,
     /// The client certificate on its host.
@@ -117,6 +120,9 @@ pub struct Desired {
     pub retention: Retention,
     /// The node whose host deletes expired backups from the bucket.
     pub retention_node: Option<NodeKey>,
+    /// Set if that node was not configured: when the schedule was created, in Unix seconds.
+    pub prunes_only_since_s: Option<i64>,
+    pub defaults: Defaults,
     /// An attribute that is set, but has no effect because `retention.node` is not.
     pub ineffective_setting: Option<String>,
     /// The node that runs restore tests, and their calendar expression.
@@ -165,6 +171,10 @@ impl Desired {
             }
             found
         });
+        let defaults = config.chosen_defaults();
+        let chooses_node = rules.node.is_null() && config.prunes_bucket();
+        let retention_node =
+            retention_node.or_else(|| nodes.keys().next().filter(|_| chooses_node).cloned());
         let rehearsal = read_rehearsal(config, &cluster, diagnostics);
         let deltas = config.point_in_time_recovery.known().and_then(|block| {
             let schedule = Schedule {
@@ -178,6 +188,8 @@ impl Desired {
             return None;
         }
         let Destination { s3, directory, encryption, compression } = destination?;
+        let is_chosen = config.storage.keys.compression.is_null() && defaults.compresses;
+        let compression = if is_chosen { Compression::Zstd } else { compression };
         Some(Self {
             name: name?,
             id: config.common.id.or_default(),
@@ -192,6 +204,8 @@ impl Desired {
             retention: retention?,
             ineffective_setting: retention::ineffective(config),
             retention_node,
+            prunes_only_since_s: defaults.prunes_bucket_since_s.filter(|_| chooses_node),
+            defaults,
             rehearsal,
             deltas,
             secrets_version: config.secrets_version.cloned(),
@@ -242,7 +256,11 @@ fn read_retention(
     diagnostics: &mut Diagnostics,
 ) -> Option<Retention> {
     let rules = config.retention.or_default();
-    let is_enforced = !rules.node.is_null() || !config.directory.is_null();
+    let is_enforced = config.prunes_bucket() || !config.directory.is_null();
+    if config.chosen_defaults().keeps_tiers && rules.days.is_null() && !config.prunes_bucket() {
+        let retention = retention::read(&rules, defaults::TIER_DAYS, is_enforced, diagnostics);
+        return retention.map(|retention| Retention { tiers: defaults::TIERS, ..retention });
+    }
     retention::read(&rules, default_days, is_enforced, diagnostics)
 }
 
@@ -273,7 +291,7 @@ fn read_rehearsal(
         return None;
     }
     let rehearsal = config.rehearsal.known()?;
-    let configured = rehearsal.node.known()?;
+    let configured = rehearsal.node.known().or_else(|| config.common.nodes.keys().next())?;
     let key = NodeKey::parse(configured).ok();
     let key = key.filter(|key| config.common.nodes.contains_key(key.as_str()));
     if key.is_none() {

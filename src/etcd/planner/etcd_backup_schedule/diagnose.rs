@@ -42,6 +42,7 @@ fn other_than_drift(desired: &Desired, observed: &Observed) -> Vec<Problem> {
             found.extend(unreachable_host(desired, key));
             continue;
         };
+        found.extend(super::placement::problem(desired, observed, key));
         let record = record(desired, host).unwrap_or_default();
         let node = desired.label(key);
         // The warnings are joined, because the CLI shows only the first of several with the same
@@ -93,7 +94,7 @@ fn large_retention(desired: &Desired, key: &NodeKey, capacity: u64) -> Option<Pr
         let text = format!("the retention does not fit in {directory} on {}", desired.label(key));
         Problem::new(ProblemKind::RetentionTooLarge, text).at(Config::RETENTION).detail(format!(
             "It keeps about {kept} backups, and the disk has room for {capacity} of their current \
-             size. After those, no backup is written there until one expires."
+             size. After those, the oldest backups are deleted before they expire."
         ))
     })
 }
@@ -118,7 +119,7 @@ fn drift(desired: &Desired, observed: &Observed) -> Vec<Problem> {
 
 fn read_log(desired: &Desired, node: &Node) -> Action {
     let command = format!("tail {}", log_file(&desired.name));
-    Action::Inspect { host: node.host.clone(), command }
+    Action::OnHost { host: node.host.clone(), command }
 }
 
 /// Why an enabled schedule is not known to take backups.
@@ -176,7 +177,7 @@ impl Outage {
     fn problem(&self, desired: &Desired, observed: &Observed) -> Problem {
         let sentence = self.status(desired);
         let reachable = desired.nodes.iter().find(|(key, _)| observed.host(key).is_some());
-        let Some((_, node)) = reachable else {
+        let Some((_, node)) = reachable.filter(|_| !matches!(self, Self::HostsUnreachable)) else {
             let problem = Problem::new(ProblemKind::BackupsUnknown, sentence);
             return match listing_command(desired) {
                 Some(command) => problem.action(Action::Run(command)),

@@ -45,6 +45,7 @@ pub(super) fn retention(config: &mut Config) -> &mut RetentionConfig {
 fn read(config: &Config) -> (Option<Desired>, Diagnostics) {
     let member = |node: usize| {
         let member = Member {
+            host: format!("10.0.1.{}", 10 + node),
             url: format!("https://10.0.1.{}:2379", 10 + node),
             tls: Tls::default(),
             configuration_file: format!("/etc/etcd/etcd-k8s-{node}-conf.yaml"),

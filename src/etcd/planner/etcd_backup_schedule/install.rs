@@ -80,13 +80,15 @@ pub fn timers(desired: &Desired, key: &NodeKey) -> Vec<String> {
 
 pub(super) fn job(desired: &Desired, key: &NodeKey) -> Option<Job> {
     let order = desired.nodes.keys().position(|node| node == key)?;
+    let prunes = desired.retention_node.as_ref() == Some(key);
     Some(with_format(Job {
         name: desired.name.clone(),
         order: u32::try_from(order).unwrap_or(u32::MAX),
         s3: desired.s3.clone(),
         directory: desired.directory.clone(),
         retention: desired.retention,
-        cleans_bucket: desired.retention_node.as_ref() == Some(key),
+        cleans_bucket: prunes && desired.prunes_only_since_s.is_none(),
+        cleans_new_bucket_since_s: desired.prunes_only_since_s.filter(|_| prunes),
         secrets_file: desired.secrets_version.map(|_| secrets_file(&desired.name)),
         secrets_version: desired.secrets_version,
         rehearsal_days: rehearsal_days(desired, key),
@@ -158,6 +160,7 @@ pub fn once(
             deletes_versions: false,
         },
         cleans_bucket: false,
+        cleans_new_bucket_since_s: None,
         secrets_file: None,
         secrets_version: None,
         ca_directory: cluster.ca_directory.clone(),
@@ -255,6 +258,7 @@ pub(super) fn layout(desired: &Desired, key: &NodeKey) -> Layout<Part> {
     };
     layout.add(Part::Support, DIRECTORIES.map(|(path, mode)| directory(path, mode)));
     layout.read([record_file(name)]);
+    layout.observe(super::placement::evidence(desired, key));
     let secrets = Entry::at(secrets_file(name)).rule(Rule::Intact).mode(0o400).or_stricter(0);
     layout.add(Part::Secrets, [secrets]);
     layout

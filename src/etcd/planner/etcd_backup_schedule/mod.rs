@@ -4,6 +4,7 @@ mod calendar;
 mod checks;
 mod config;
 mod cron;
+mod defaults;
 mod desired;
 mod diagnose;
 mod findings;
@@ -12,6 +13,7 @@ pub(crate) mod fixture;
 mod install;
 mod manifest;
 mod needs;
+mod placement;
 mod plan;
 mod point_in_time;
 #[cfg(test)]
@@ -21,14 +23,17 @@ mod resource;
 mod retention;
 mod schedule;
 pub mod secrets;
+mod shorter_retention;
 mod step;
 mod talos;
 mod time_zone;
 
 pub use checks::{View, needs_other_paths};
+pub use config::DefaultsAttribute;
 pub use config::{
     Config, PingConfig, PointInTimeConfig, ProxyConfig, RehearsalConfig, RetentionConfig,
 };
+pub use defaults::Defaults;
 pub use desired::{Cluster, Desired, Member, ca_subject};
 pub(crate) use diagnose::missing_backup;
 pub(crate) use findings::newest_record;

@@ -41,8 +41,8 @@ pub(super) fn read(
     })
 }
 
-/// The first attribute that asks for deletions which no host performs. Earlier releases accepted
-/// these, so they are not errors.
+/// The first attribute that asks for deletions which no host performs. A lifecycle rule may do so,
+/// so these are not errors.
 pub(super) fn ineffective(config: &Config) -> Option<String> {
     let rules = config.retention.or_default();
     // Each host prunes its own directory, which holds neither versions nor deltas.
@@ -55,7 +55,7 @@ pub(super) fn ineffective(config: &Config) -> Option<String> {
         (Config::POINT_IN_TIME_RECOVERY, RetentionConfig::DAYS, keeps_deltas),
     ];
     let (block, name, _) = settings.into_iter().find(|(_, _, is_set)| *is_set)?;
-    (rules.node.is_null() && !config.storage.s3.is_null()).then(|| format!("{block}.{name}"))
+    (!config.prunes_bucket() && !config.storage.s3.is_null()).then(|| format!("{block}.{name}"))
 }
 
 fn read_tiers(config: &RetentionConfig, is_enforced: bool, diagnostics: &mut Diagnostics) -> Tiers {

@@ -8,7 +8,7 @@ use crate::{
         common::{Common, Descriptions},
         descriptions::{CLUSTER_REFERENCE, IDENTIFYING_ADDRESS, MACHINE, describe_nodes},
     },
-    pki::{common_name, revocation, trusted_roots},
+    pki::{common_name, revocation},
 };
 
 /// Default directory of the files.
@@ -67,9 +67,8 @@ pub struct Config {
          apply. "
     ))]
     pub revoke_on_destroy: Attr<bool>,
-    /// PEM-encoded root certificates to write to `ca_file`. Set it to
-    /// `etcd_cluster.<name>.trusted_roots` to keep the client working during a [CA
-    /// rotation](../guides/certificates.md). Default: the root of the cluster's CA.
+    /// PEM-encoded root certificates to write to `ca_file`. Default: the roots that the cluster
+    /// trusts, so that the client keeps working during a [CA rotation](../guides/certificates.md).
     #[tf(optional)]
     pub trusted_roots: List<String>,
     /// Provisioner password, if the cluster uses an [external
@@ -146,6 +145,15 @@ impl Config {
         })
     }
 
+    /// `trusted_roots`, or else those of the cluster.
+    pub fn roots(&self) -> List<String> {
+        if self.trusted_roots.is_null() {
+            self.cluster.member(|cluster| &cluster.trusted_roots)
+        } else {
+            self.trusted_roots.clone()
+        }
+    }
+
     /// Plans the defaults of the paths that `config` omits.
     pub fn complete(&mut self, config: &Self) {
         let cluster = self.cluster.member(|cluster| &cluster.name);
@@ -181,20 +189,6 @@ impl Config {
         let Some(cluster) = self.cluster.known() else {
             return diagnostics;
         };
-        let mut files = cluster
-            .members
-            .entries()
-            .filter_map(|(_, member)| member.client_certificate.known()?.ca_file.known());
-        if self.trusted_roots.is_null() && files.any(|file| file.ends_with(trusted_roots::FILE_END))
-        {
-            diagnostics.warning(
-                Self::CLUSTER,
-                "The cluster sets trusted_roots, but this client certificate does not",
-                "When the cluster's issuer changes, this client will reject the members until it \
-                 has loaded the new root. Set trusted_roots = etcd_cluster.NAME.trusted_roots on \
-                 this resource.",
-            );
-        }
         // The cluster's name constraints would reject the names (ADR 21).
         if cluster.http_gateway.is_true() && self.sans.elements().next().is_some() {
             diagnostics.error(

@@ -18,7 +18,7 @@ use crate::{
         plan::Plan,
         render::{
             certificate::{CERTIFICATE_MODE, subject},
-            defragmentation,
+            compaction, defragmentation,
             files::{InitialState, files, fingerprint},
         },
         spec::config::Config,
@@ -213,6 +213,7 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: InitialState) -> HostFacts {
         };
         certificates.insert(format!("{stem}.crt"), fact);
     }
+    units.extend(compaction::timer(desired).map(|timer| (timer, unit(true, ""))));
     if desired.defragmentation_hour.is_some() {
         let [timer, _] = defragmentation::units(&desired.name);
         units.insert(timer, unit(true, ""));

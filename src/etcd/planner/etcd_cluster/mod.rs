@@ -61,6 +61,7 @@ pub use preflight::new_cluster::disk_restore::plan_disk_restore;
 pub use preflight::new_cluster::leftovers::{Leftover, Reach, leftovers};
 pub use questions::{Answers, Question, questions};
 pub use render::certificate::{CERTIFICATE_MODE, KEY_MODE, Subject, admitted, subject};
+pub use render::compaction::units as compaction_units;
 pub use render::defragmentation::units as defragmentation_units;
 pub use render::files::{InitialState, files, files_to_join, fingerprint};
 pub use render::gateway::GatewayFiles;

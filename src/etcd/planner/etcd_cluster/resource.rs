@@ -20,7 +20,7 @@ use crate::{
             new_cluster::unfinished_create::identified,
         },
         questions::Answers,
-        spec::{adoption::Adoption, trust::Trust},
+        spec::trust::Trust,
         state::{
             cluster::ClusterState,
             lineage::{has_unfinished_recovery, recovering},
@@ -135,18 +135,7 @@ impl OnHosts for Desired {
     }
 
     fn settings(&self) -> Self {
-        self.with(|settings| {
-            // This attribute is not stored on hosts.
-            for node in settings.nodes.values_mut() {
-                node.machine = None;
-            }
-            settings.change = Change::default();
-            settings.adoption = Adoption::default();
-            settings.incarnation = 1;
-            settings.restored_from = None;
-            settings.id.clear();
-            settings.record.clear();
-        })
+        Self::settings(self)
     }
 
     fn announce_creation(&self, answers: &Answers) -> Vec<String> {

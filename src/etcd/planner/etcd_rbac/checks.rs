@@ -32,7 +32,7 @@ pub fn check_administrator(admin_user: Option<&str>, diagnostics: &mut Diagnosti
     }
 }
 
-/// The checks for a cluster with `password_only_clients`. `is_new` is whether this plan is the
+/// The checks for a cluster with password-only clients. `is_new` is whether this plan is the
 /// first to see that setting.
 pub fn check_password_only(
     what: &str,
@@ -45,13 +45,10 @@ pub fn check_password_only(
             .error(
                 Config::ENABLED,
                 format!("{what}: authentication cannot be disabled"),
-                "The cluster has password_only_clients, so anyone who can reach its client port \
+                "The cluster admits clients by password, so anyone who can reach its client port \
                  could read and write all keys.",
             )
-            .hint(
-                "Keep authentication enabled, or remove password_only_clients from the \
-                 etcd_cluster.",
-            );
+            .hint("Keep authentication enabled, or change client_admission of the etcd_cluster.");
         return;
     }
     let users = desired.rules.users.keys();
@@ -63,7 +60,7 @@ pub fn check_password_only(
                 Path::NONE,
                 format!("{what}: users without a password cannot log in"),
                 format!(
-                    "The cluster has password_only_clients, so certificates no longer identify \
+                    "The cluster admits clients by password, so certificates no longer identify \
                      these users:\n{}",
                     lines.join("\n")
                 ),
@@ -229,6 +226,7 @@ mod tests {
     fn every_host_must_authenticate_as_root() {
         let (spec, key) = (cluster::desired(1), cluster::key("1"));
         let member = Member {
+            host: String::new(),
             url: String::new(),
             tls: Tls {
                 ca_file: String::new(),

@@ -48,6 +48,12 @@ pub struct Backup {
     pub recovery_point: Option<RecoveryPoint>,
 }
 
+impl Backup {
+    pub(super) fn is_in_bucket(&self) -> bool {
+        !std::path::Path::new(&self.location).is_absolute()
+    }
+}
+
 /// The newest state that a point-in-time recovery can restore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct RecoveryPoint {
@@ -66,8 +72,16 @@ impl Dependent {
         listing: Option<&Result<Vec<String>, String>>,
     ) -> Self {
         let mut problems = problems::all(desired, observed);
+        let mut newest_ms = etcd_backup_schedule::newest(desired, observed);
         let obstacle = match listing {
             Some(Ok(paths)) => {
+                // Only the host that took a backup has a record of it.
+                let names = paths.iter().filter_map(|path| Some(BackupName::parse(path)?.0));
+                let own = names.filter(|name| name.schedule == desired.name.as_str());
+                if let Some(taken_s) = own.map(|name| name.taken_s).max() {
+                    newest_ms = newest_ms.max(Some(taken_s * 1000));
+                    problems.retain(|problem| problem.kind != ProblemKind::BackupsUnknown);
+                }
                 problems.extend(missing_from_bucket(desired, observed, paths));
                 None
             }
@@ -85,7 +99,7 @@ impl Dependent {
             check: desired.is_enabled.then_some(Check { subject, obstacle }),
             backup: desired.is_enabled.then(|| Backup {
                 schedule: desired.name.to_string(),
-                verified_at: etcd_backup_schedule::newest(desired, observed).map(Timestamp),
+                verified_at: newest_ms.map(Timestamp),
                 location: desired.location(),
                 recovery_point: etcd_backup_schedule::recovery_point(desired, observed).map(
                     |point| RecoveryPoint {

@@ -6,7 +6,7 @@ use std::{collections::BTreeSet, mem};
 use super::{
     authority::Authority,
     cluster::Cluster,
-    dependent::{Check, Dependent},
+    dependent::{Backup, Check, Dependent},
 };
 use crate::{
     backup::BucketCopy,
@@ -177,7 +177,7 @@ fn no_schedule(desired: &Desired, observed: &Observed) -> Problem {
 }
 
 fn inspect(desired: &Desired, key: &NodeKey, command: impl Into<String>) -> Action {
-    Action::Inspect { host: desired.nodes[key].host.clone(), command: command.into() }
+    Action::OnHost { host: desired.nodes[key].host.clone(), command: command.into() }
 }
 
 fn hosts<'a>(
@@ -242,7 +242,16 @@ fn stalled_member(state: &ClusterState<'_>, key: &NodeKey) -> Option<Problem> {
 
 /// The CA's problems are only warnings here, because the cluster serves without its CA.
 fn ca_problems(ca: &Authority) -> impl Iterator<Item = Problem> {
-    ca.problems.iter().map(|problem| {
+    // A backup in a directory is lost with the host.
+    let has_copy = !ca.standbys.is_empty() || ca.backups.iter().any(Backup::is_in_bucket);
+    let single_copy = (!has_copy).then(|| {
+        let sentence = format!(
+            "its private keys exist only on {}, without which no member can be replaced",
+            ca.host
+        );
+        Problem::new(ProblemKind::SingleCaCopy, sentence)
+    });
+    ca.problems.iter().cloned().chain(single_copy).map(|problem| {
         let mut problem = problem.prefixed(&format!("CA {}", ca.name));
         problem.health = Health::Warning;
         problem

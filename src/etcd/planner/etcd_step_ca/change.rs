@@ -90,6 +90,29 @@ mod tests {
     }
 
     #[test]
+    fn a_leaving_key_is_erased_only_if_another_node_has_signed_with_it() {
+        use crate::observation::facts::{CaFact, CheckResult};
+        let root = formats::pki::ca::Part::RootKey.key();
+        let host = |part: &str, hash: &str, root_key| {
+            let parts = [(part.to_owned(), hash.to_owned())].into();
+            let ca = CaFact { parts, root_key, signing: CheckResult::Passed, ..CaFact::default() };
+            HostFacts { ca: Some(ca), ..HostFacts::default() }
+        };
+        let is_erased = |leaving: &HostFacts, remaining| {
+            let remaining = [(NodeKey::parse("1").expect("a key"), Fact::Known(remaining))];
+            copies::is_redundant(leaving, &Observed::of(remaining.into()))
+        };
+        let standby = host(root, "a", CheckResult::Passed);
+        assert!(is_erased(&standby, standby.clone()));
+        assert!(!is_erased(&standby, host(root, "b", CheckResult::Passed)));
+        assert!(!is_erased(&standby, host(root, "a", CheckResult::Failed("damaged".to_owned()))));
+        let without_root = host("intermediate", "c", CheckResult::NotRun);
+        assert!(!is_erased(&standby, without_root.clone()));
+        assert!(is_erased(&without_root, without_root.clone()));
+        assert!(!is_erased(&without_root, host("intermediate", "d", CheckResult::NotRun)));
+    }
+
+    #[test]
     fn refuses_changes_that_certificates_depend_on() {
         let name = check(|config| config.common.name = "other".into());
         assert_eq!(name, ["name: name cannot be changed"]);
@@ -135,7 +158,8 @@ mod tests {
             let warnings = diagnostics.0.into_iter().map(|diagnostic| diagnostic.summary);
             departures(&view).into_iter().chain(warnings).collect::<Vec<_>>()
         };
-        let step = "remove the CA from node 2 (10.0.1.20), which 10.0.1.21 replaces";
+        let step = "remove the CA from node 2 (10.0.1.20), which 10.0.1.21 replaces; erase its \
+                    keys there once another node has signed with them";
         assert_eq!(replace(Fact::Known(HostFacts::default())), [step]);
         assert_eq!(
             replace(Fact::Unknown("no route to host".to_owned())),

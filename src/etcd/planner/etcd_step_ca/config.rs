@@ -32,7 +32,9 @@ pub struct Config {
     pub common: Common,
     /// Key of the node that issues certificates. The other nodes are standbys with the same keys.
     /// Change it to fail over, even if the previous active node is lost. Clusters are not affected
-    /// by a failover.
+    /// by a failover. Default: the first key of `nodes`. That node then stays active until it is
+    /// removed.
+    #[tf(optional, computed)]
     pub active_node: Attr<String>,
     /// Whether step-ca also runs on the standby nodes, so that certificates can be renewed while
     /// the active node is down. New certificates are always issued by the active node. Default:

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     name::NodeKey,
-    observation::facts::{CaFact, HostFacts},
+    observation::facts::{CaFact, CheckResult, HostFacts},
 };
 
 /// The node that the keys are copied from. A node that currently signs is preferred to the
@@ -49,6 +49,23 @@ fn has_better_root_key(other: &CaFact, own: &CaFact) -> bool {
         && !other.root_key.has_failed()
         && other.consumers == own.consumers
         && own.parts.iter().all(is_kept)
+}
+
+/// Whether one of the `remaining` nodes has signed with the key that `host` has: with the root's,
+/// or with the intermediate's if the root's is kept elsewhere.
+pub(super) fn is_redundant(host: &HostFacts, remaining: &Observed) -> bool {
+    let Some(own) = &host.ca else { return false };
+    let mut others = remaining.hosts.values().filter_map(|host| host.known()?.ca.as_ref());
+    others.any(|other| {
+        let has_same_key = match own.parts.get(Part::RootKey.key()) {
+            Some(key) => {
+                other.parts.get(Part::RootKey.key()) == Some(key)
+                    && other.root_key == CheckResult::Passed
+            }
+            None => own.parts.iter().all(|(name, hash)| other.parts.get(name) == Some(hash)),
+        };
+        has_same_key && !own.parts.is_empty() && other.signing == CheckResult::Passed
+    })
 }
 
 /// The backup that the keys come from. It is used only while no observed node has them.

@@ -85,7 +85,9 @@ impl Desired {
         diagnostics: &mut Diagnostics,
     ) -> Option<Self> {
         let entries = &config.common.nodes;
-        let active = config.active_node.or_default();
+        // Only a plan has the default.
+        let first = || config.common.nodes.all_keys().first().map(|key| (*key).to_owned());
+        let active = config.active_node.cloned().or_else(first).unwrap_or_default();
         let mut name = |attribute: AttributeName, text: &str| {
             Name::parse(text)
                 .map_err(|error| {

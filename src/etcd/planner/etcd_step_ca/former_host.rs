@@ -6,7 +6,6 @@
 //! ignored. The next backup would then make that copy `latest`.
 
 use model::Diagnostics;
-use semver::Version;
 
 use super::{Desired, View, copies};
 use crate::{
@@ -18,23 +17,14 @@ use crate::{
     },
 };
 
-/// The first `etcd-node` whose `leave` has `--forgotten`, which also removes backup schedules.
-const FORGOTTEN_SINCE: Version = Version::new(0, 6, 0);
-
 /// How to move the copy of the CA `id` aside.
 pub(super) fn removal(desired: &Desired, id: &str, address: &str, host: &HostFacts) -> String {
     let owner = desired.owner();
     let as_of = leave::as_observed(host);
-    let command = match Version::parse(&host.other_timer_helper) {
-        Ok(version) if version < FORGOTTEN_SINCE => format!(
-            "{}\nRepeat it for each backup schedule of the CA that `etcd-node status` lists there.",
-            leave::command(&owner, id, as_of)
-        ),
-        _ => format!("sudo {}", leave::forgotten_command([(owner.as_str(), id)], as_of)),
-    };
+    let command = leave::forgotten_command([(owner.as_str(), id)], as_of);
     format!(
         "Run this on {address}, and apply again. The command moves the copy aside. Keep it until \
-         the apply has succeeded.\n  {command}"
+         the apply has succeeded.\n  sudo {command}"
     )
 }
 
@@ -144,17 +134,6 @@ mod tests {
         let hint = hint(&view).expect("a refusal");
         let standby = &view.desired.nodes.values().next_back().expect("a standby").host;
         assert!(hint.contains(standby) && !hint.contains(" leave "), "{hint}");
-    }
-
-    #[test]
-    fn the_command_suits_the_hosts_helper() {
-        for (version, has_flag) in [("", true), ("0.6.0", true), ("0.5.0", false)] {
-            let view = moving(|_, active, standby| {
-                register(standby);
-                version.clone_into(&mut active.other_timer_helper);
-            });
-            assert_eq!(hint(&view).expect("a refusal").contains("--forgotten"), has_flag);
-        }
     }
 
     fn register(host: &mut HostFacts) {

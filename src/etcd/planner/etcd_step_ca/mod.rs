@@ -1,6 +1,7 @@
 //! Plans the steps for a CA from its configuration and the observed facts. The active node signs,
 //! and the standbys hold copies of its keys.
 
+mod active_node;
 mod admission;
 mod change;
 mod checks;

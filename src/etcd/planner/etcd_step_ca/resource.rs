@@ -7,6 +7,7 @@ use model::{AttributeName, Diagnostics};
 use super::{
     checks::CHECKS,
     config::Config,
+    copies,
     desired::{Desired, View},
     diagnose::diagnose,
     machine, names,
@@ -44,6 +45,14 @@ impl OnHosts for Desired {
     // No member would trust the root of a recreated CA.
     const MAY_DISAPPEAR: bool = false;
     type Answers = Answers;
+
+    const DEPARTURE_NOTE: &'static str =
+        "; erase its keys there once another node has signed with them";
+
+    fn erases_on_leaving(leaving: &[Option<&HostFacts>], remaining: &Observed) -> Option<bool> {
+        let is_redundant = |host: &HostFacts| copies::is_redundant(host, remaining);
+        Some(leaving.iter().all(|host| host.is_some_and(is_redundant)))
+    }
 
     fn name(&self) -> &Name {
         &self.name

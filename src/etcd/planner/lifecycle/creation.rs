@@ -7,7 +7,6 @@ use planning::text::ADDRESS;
 
 use crate::{
     config::common::Common,
-    lifecycle::on_hosts::{OnHosts, titled},
     name::NodeKey,
     observation::facts::{Fact, HostFacts, JournalFact},
 };
@@ -43,50 +42,6 @@ pub fn finished(hosts: &Hosts) -> Option<&JournalFact> {
 pub fn in_progress(hosts: &Hosts) -> Option<&JournalFact> {
     let mut entries = hosts.values().filter_map(|host| host.known()?.journal.as_ref());
     unfinished(hosts).filter(|_| entries.all(|entry| !entry.is_finished))
-}
-
-/// What to do after a creation has failed that may hold data. `recorded` has the nodes that its
-/// hosts record.
-pub fn failure_hint<D: OnHosts>(recorded: &Common) -> String {
-    let hosts: Vec<&str> = recorded.nodes.values().map(|node| node.host.as_str()).collect();
-    format!(
-        "The {} may hold data, and stays on its hosts. It is not in the state yet. Correct the \
-         cause, or give the failed node another host, and apply again to complete it.\nTo destroy \
-         it instead, which also rolls back a takeover or a migration, first import it:\n  tofu \
-         import ADDRESS {}@{}\nLeave out any host that is down. {ADDRESS}",
-        D::WHAT,
-        recorded.name.or_default(),
-        hosts.join(",")
-    )
-}
-
-/// Announces that the creation in `journal` is resumed, or refuses if another state has started it.
-pub fn check_resumption<D: OnHosts>(
-    desired: &D,
-    journal: &JournalFact,
-    state_name: &str,
-) -> Diagnostics {
-    let mut diagnostics = Diagnostics::default();
-    let name = desired.name();
-    if journal.state_name.is_empty() || journal.state_name == state_name {
-        announce(D::WHAT, name, journal, &mut diagnostics);
-        return diagnostics;
-    }
-    diagnostics
-        .error(
-            Common::NAME,
-            format!("{} is being created for another state", titled::<D>(name.as_str())),
-            format!(
-                "An apply by {} with state_name = {:?} has started it, and it may hold data. \
-                 Nothing was changed.",
-                journal.by, journal.state_name
-            ),
-        )
-        .hint(format!(
-            "Apply that configuration again to complete it. If it belongs in this state: {}",
-            import_hint(name, desired.nodes().values().map(|node| node.host.as_str()))
-        ));
-    diagnostics
 }
 
 /// Whether every host was observed, and has only started the creation of the resource `id`.
@@ -132,7 +87,12 @@ pub(crate) fn warn_about_resumption(
     }
 }
 
-fn announce(what: &str, name: impl Display, journal: &JournalFact, diagnostics: &mut Diagnostics) {
+pub(super) fn announce(
+    what: &str,
+    name: impl Display,
+    journal: &JournalFact,
+    diagnostics: &mut Diagnostics,
+) {
     diagnostics.warning(
         Common::NAME,
         format!("Resuming an unfinished creation of {what} {name}"),

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use model::Diagnostic;
 
-use super::leave::{self, AsOf, OLDER_HELPER};
+use super::leave::{self, AsOf};
 
 /// What an unreachable host means for a cluster or a CA.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -90,7 +90,7 @@ impl Reported {
              command, unless another warning of this apply has a longer one:\n{}",
             commands.join("\n")
         );
-        Some(Diagnostic::warning(summary, detail).with_hint(OLDER_HELPER))
+        Some(Diagnostic::warning(summary, detail))
     }
 
     /// Whether this run has warned that the host is unreachable.

@@ -3,7 +3,7 @@
 use model::{Diagnostic, Severity};
 
 use crate::lifecycle::{
-    leave::{AsOf, OLDER_HELPER, command, forgotten_command},
+    leave::{AsOf, command, forgotten_command},
     on_hosts::{OnHosts, OnHostsExt as _},
 };
 
@@ -16,7 +16,7 @@ pub fn explain_failure<D: OnHosts>(diagnostic: &mut Diagnostic, desired: &D, as_
         let command = forgotten_command([(&*owner, desired.id())], as_of);
         diagnostic.add_line(&format!(
             "That host is no longer needed. To remove what is left on it, run\n  sudo \
-             {command}\n{OLDER_HELPER}"
+             {command}"
         ));
     } else {
         diagnostic.add_line(&format!(
@@ -53,7 +53,7 @@ mod tests {
         let expected = format!(
             "The disk is read-only.\nThat host is no longer needed. To remove what is left on it, \
              run\n  sudo {TIMER_HELPER} leave etcd_cluster/k8s {} {WORD} {AS_OF} \
-             --forgotten\n{OLDER_HELPER}",
+             --forgotten",
             cluster.id()
         );
         assert_eq!(warning.detail(), expected);

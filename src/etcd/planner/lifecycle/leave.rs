@@ -2,16 +2,9 @@
 //! that host (see [`formats::leave`]).
 
 pub use formats::leave::AsOf;
-use formats::{
-    etcd::member::TIMER_HELPER,
-    leave::{VARIABLE, WORD},
-};
+use formats::{etcd::member::TIMER_HELPER, leave::WORD};
 
 use crate::observation::facts::HostFacts;
-
-/// Follows `leave --forgotten` for a host whose helper may predate that flag.
-pub(crate) const OLDER_HELPER: &str =
-    "If an older helper rejects it, see \"If old hosts return\" in \"Disaster recovery\".";
 
 /// The guard of a command for a host that was just observed.
 pub(crate) fn as_observed(host: &HostFacts) -> AsOf {
@@ -20,7 +13,7 @@ pub(crate) fn as_observed(host: &HostFacts) -> AsOf {
 
 /// Removes a resource from the host that it runs on, and moves its data aside.
 pub fn command(owner: &str, id: &str, as_of: AsOf) -> String {
-    format!("sudo env {VARIABLE}={as_of} {TIMER_HELPER} leave {owner} {id}")
+    format!("sudo {TIMER_HELPER} leave {owner} {id} {WORD} {as_of}")
 }
 
 /// Also removes the backup schedules of these resources. It must run as root.

@@ -18,6 +18,7 @@ pub mod machines;
 pub mod on_hosts;
 pub mod problems;
 pub mod read_only;
+pub mod resumption;
 pub mod state_age;
 pub(crate) mod step;
 pub mod timer_helper;

@@ -40,6 +40,8 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     const MAY_LEAVE: bool = false;
     /// Whether that always happens last, because the other nodes need the previous host until then.
     const LEAVES_LAST: bool = false;
+    /// What the step that cleans up a leaving host adds about its data.
+    const DEPARTURE_NOTE: &'static str = "";
     /// Whether a node can be removed while its host is unreachable, without `forget_unreachable`.
     const LEAVES_DEAD_HOSTS: bool = true;
     /// Whether a refresh removes it from the state once it has disappeared from all hosts.
@@ -79,6 +81,12 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     #[must_use]
     fn resuming(self, _record: String) -> Self {
         self
+    }
+
+    /// Whether the data on the `leaving` hosts is erased or moved aside, if that does not follow
+    /// `delete_data`. `remaining` has just been observed.
+    fn erases_on_leaving(_leaving: &[Option<&HostFacts>], _remaining: &Observed) -> Option<bool> {
+        None
     }
 
     /// Nodes that this change can do without. If their hosts are unreachable, it does not wait for
@@ -508,7 +516,8 @@ pub(crate) fn departures<D: OnHosts>(view: &View<D>) -> Vec<String> {
         let replaced = successor.map(|host| format!(", which {host} replaces")).unwrap_or_default();
         let is_unobserved = view.leaving_unobserved().contains_key(&key);
         let fallback = if is_unobserved { "; if it is still unreachable, forget it" } else { "" };
-        format!("remove the {} from {}{replaced}{fallback}", D::WHAT, before.label(&key))
+        let (what, label, note) = (D::WHAT, before.label(&key), D::DEPARTURE_NOTE);
+        format!("remove the {what} from {label}{replaced}{note}{fallback}")
     };
     before.leaving(&view.desired).into_iter().map(describe).collect()
 }

@@ -10,6 +10,7 @@ use super::{
     EtcdOption, NUMBER, OPTIONS, Source, attributes,
     config::{OptionAttributes, OptionsConfig},
     find, quote,
+    timing::MIN_HEARTBEATS,
 };
 use crate::config::suggestion::nearest;
 
@@ -140,17 +141,14 @@ impl Options {
     fn check_combinations(&self, given: &OptionAttributes, diagnostics: &mut Diagnostics) {
         let heartbeat = self.number("heartbeat-interval");
         let election = self.number("election-timeout");
-        if election < 5 * heartbeat {
-            let mut candidates =
-                ["election-timeout", "heartbeat-interval"].map(attribute_of).into_iter();
-            let place = candidates.find(|attribute| given.get(*attribute).is_some());
+        if given.has_timing() && election < MIN_HEARTBEATS * heartbeat {
             diagnostics.error(
-                place.map_or(Path::NONE, Path::from),
+                attribute_of("election-timeout"),
                 "Election timeout too short",
                 format!(
                     "election_timeout_ms is {election}. With a heartbeat interval of {heartbeat} \
                      ms, etcd does not start unless it is at least {} (five heartbeats).",
-                    5 * heartbeat
+                    MIN_HEARTBEATS * heartbeat
                 ),
             );
         }

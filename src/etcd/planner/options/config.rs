@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use model::{
-    Attr, Attribute, AttributeName, Block, Diagnostics, Map, Model, Type, Value,
+    Attr, Attribute, AttributeName, Block, Diagnostics, Map, Mode, Model, Type, Value,
     field::{Field as _, decode_at},
 };
 
-use super::{REVERTIBLE, attributes, find};
+use super::{REVERTIBLE, attributes, find, initial};
 
 /// One attribute for each common etcd option, and `extra_options` for the rest.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
@@ -41,7 +41,7 @@ impl OptionsConfig {
 /// The attributes of the table that are not null, by name. Numbers are stored as text, like those
 /// in `extra_options`.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct OptionAttributes(BTreeMap<&'static str, Attr<String>>);
+pub struct OptionAttributes(pub(super) BTreeMap<&'static str, Attr<String>>);
 
 impl OptionAttributes {
     /// The value of an attribute, if it is known.
@@ -64,7 +64,10 @@ impl Model for OptionAttributes {
         let mut block = Block::default();
         for (name, option) in attributes() {
             let ty = if option.is_number() { Type::Number } else { Type::String };
-            let attribute = Attribute::optional(name.as_str(), ty, &option.description());
+            let mut attribute = Attribute::optional(name.as_str(), ty, &option.description());
+            if initial(option.name).is_some() {
+                attribute.mode = Mode::OptionalComputed;
+            }
             block.attributes.push(attribute);
         }
         block

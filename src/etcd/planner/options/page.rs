@@ -46,7 +46,8 @@ pub fn page() -> String {
     let (managed, configurable): (Vec<&EtcdOption>, Vec<&EtcdOption>) =
         OPTIONS.iter().partition(|option| option.source == Source::Provider);
     for option in configurable {
-        let default = option.default.map_or_else(
+        let initial = super::initial(option.name).map(|ms| ms.to_string());
+        let default = initial.as_deref().or(option.default).map_or_else(
             || "etcd's".to_owned(),
             |default| format!("`{}`", default.trim_matches(['"', '[', ']'])),
         );

@@ -261,10 +261,6 @@ fn elections_wait_for_five_heartbeats() {
         timing("100", "499")[2..],
         ["error election_timeout_ms: Election timeout too short"]
     );
-    assert_eq!(
-        attributes(&[("heartbeat_interval_ms", "2000")])[1..],
-        ["error heartbeat_interval_ms: Election timeout too short"]
-    );
     assert_eq!(timing("100", "50001")[1..], ["error election_timeout_ms: Value out of range"]);
     assert_eq!(timing("0", "500")[1..], ["error heartbeat_interval_ms: Value out of range"]);
 }

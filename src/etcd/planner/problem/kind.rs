@@ -81,9 +81,8 @@ kinds! {
         NoRule("etcd's metrics have no cluster ID.");
     NoSpaceAlarm(Critical, Status):
         "etcd has raised NOSPACE",
-        "Apply. The apply compacts the history if necessary, defragments the members and \
-         disarms the alarm. If the alarm remains, raise quota_backend_bytes or delete keys, and \
-         apply again.",
+        "A timer clears the alarm within minutes if old revisions fill the database, and so does \
+         an apply. If the alarm remains, raise quota_backend_bytes or delete keys, and apply.",
         Rules(&["EtcdDatabaseIsNearlyFull"]);
     CorruptAlarm(Critical, Status):
         "etcd has raised CORRUPT",
@@ -251,6 +250,10 @@ kinds! {
         "The latest backup no longer exists",
         "Run `terraform-provider-etcd backup`, and find out what deleted the last backup.",
         Rules(&["EtcdBackupNeedsAttention"]);
+    BackupHostWithoutMember(Warning, Problems):
+        "A schedule's host has no member",
+        "Remove nodes from the schedule, so that it follows the members.",
+        NEEDS_CONFIGURATION;
     RetentionTooLarge(Warning, Problems):
         "The retention does not fit in the directory",
         "Lower retention.days, and keep older backups with daily or weekly. Alternatively, \
@@ -280,5 +283,9 @@ kinds! {
     NoBackupSchedule(Warning, Doctor):
         "The cluster has no backup schedule",
         "Add an etcd_backup_schedule.",
+        NoRule("It does not change between applies.");
+    SingleCaCopy(Warning, Doctor):
+        "The CA's keys exist on only one host",
+        "Add a standby to the nodes of the etcd_step_ca, or back up the CA to a bucket.",
         NoRule("It does not change between applies.");
 }

@@ -60,8 +60,8 @@ pub enum Action {
     Resume(String),
     /// Check that this host accepts SSH connections.
     CheckSsh(String),
-    /// Run a command that changes nothing, as root on the configured `host` of a node.
-    Inspect { host: String, command: String },
+    /// Run a command as root on the configured `host` of a node.
+    OnHost { host: String, command: String },
     /// Run a command that changes nothing on the controller.
     Run(String),
 }

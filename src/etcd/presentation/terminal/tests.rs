@@ -102,7 +102,7 @@ fn color_marks_only_the_health_and_keeps_the_alignment() {
 #[test]
 fn diagnosis_prints_the_commands_of_the_given_cli() {
     let ssh = |host: &str| format!("ssh ops@{host}");
-    let inspect = Action::Inspect {
+    let inspect = Action::OnHost {
         host: "10.0.1.11".to_owned(),
         command: "cat /proc/pressure/io".to_owned(),
     };

@@ -29,13 +29,13 @@ fn is_in_cache(path: &Path) -> bool {
     })
 }
 
-/// Warns if the directory is inside Terragrunt's cache.
+/// Refuses a directory inside Terragrunt's cache.
 pub(crate) fn check(local: &LocalDirectory) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let directory = local.directory.as_deref().map(resolve);
     if let Some(directory) = directory.filter(|directory| is_in_cache(directory)) {
         diagnostics
-            .warning(
+            .error(
                 LocalDirectory::DIRECTORY,
                 "The snapshot directory is inside Terragrunt's cache",
                 format!("It resolves to {}, which is deleted with the cache.", directory.display()),

@@ -59,7 +59,7 @@ pub(super) fn run(arguments: &StatusArguments) -> CommandResult {
     let access = host_access(&arguments.login)?;
     tokio::runtime::Runtime::new()?.block_on(async {
         let output = loop {
-            let depth = if arguments.watch { Depth::Watch } else { Depth::Status };
+            let depth = if arguments.watch { Depth::Watch } else { Depth::StatusCommand };
             let survey = Survey::run(&access, &known, depth).await;
             let fleet = select(survey.fleet(), &arguments.clusters)?;
             let text = render(arguments, &fleet)?;

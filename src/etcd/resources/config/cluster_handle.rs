@@ -68,6 +68,7 @@ fn members(cluster: &ClusterHandle) -> BTreeMap<NodeKey, Member> {
     let member = |(key, member): (&String, &MemberHandle)| {
         let files = member.client_certificate.or_default();
         let member = Member {
+            host: member.host.or_default(),
             url: member.client_url.cloned()?,
             tls: Tls {
                 ca_file: files.ca_file.or_default(),

@@ -50,7 +50,7 @@ pub(super) fn check(config: &Config) -> Diagnostics {
     let mut diagnostics = bucket::check(&config.storage);
     diagnostics.extend(kms::check(&config.storage));
     let retention = config.retention.or_default();
-    if retention.delete_versions.is_true() && retention.node.is_null() {
+    if retention.delete_versions.is_true() && !config.with_defaults(0).prunes_bucket() {
         diagnostics.error(
             Config::RETENTION.member(RetentionConfig::DELETE_VERSIONS),
             "Missing retention.node",
@@ -233,6 +233,7 @@ pub(super) fn secrets(config: &Config) -> Secrets {
 
 /// Reads a configuration, plan or state.
 pub(super) fn read(config: &Config, diagnostics: &mut Diagnostics) -> Read<Desired> {
+    let config = &config.with_defaults(crate::clock::now_ms() / 1000);
     let nodes = &config.common.nodes;
     let cluster = &config.cluster;
     if !nodes.is_null() {
@@ -300,6 +301,7 @@ fn record_of(config: &Config) -> String {
     let values = config.to_value();
     // The records of other schedules stay as earlier releases wrote them.
     let blocks = BLOCKS.into_iter().chain(config.talos.known().map(|_| Config::TALOS));
+    let blocks = blocks.chain(config.defaults.known().map(|_| Config::DEFAULTS));
     for name in blocks.map(AttributeName::as_str) {
         record[name] = json::to_json(values.get(name));
     }

@@ -93,6 +93,9 @@ impl ResourceType for EtcdBackupSchedule {
 
     fn set_derived(state: &mut Config, desired: Option<&Desired>) {
         state.location = desired.map_or_else(Attr::unknown, |desired| desired.location().into());
+        if let Some(desired) = desired {
+            state.set_defaults(desired.defaults);
+        }
     }
 
     fn request(desired: &Desired, key: &NodeKey, _stage: Stage) -> ObserveRequest {

@@ -25,9 +25,8 @@ use crate::{
     remote::requests::{self, control, control_within, ensure, ensure_request},
 };
 
-/// How long to wait for a backup. A longer backup keeps running, and the next refresh reports its
-/// result.
-const BACKUP_TIMEOUT: Duration = Duration::from_mins(14);
+/// A backup ends by itself if it stalls, and the `timeouts` of the resource limit the apply.
+const BACKUP_TIMEOUT: Duration = Duration::from_hours(24);
 
 /// Writes the job, the secrets and the timers.
 pub(super) async fn install(

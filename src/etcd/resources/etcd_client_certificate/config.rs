@@ -75,8 +75,7 @@ pub(super) fn read(config: &Config, diagnostics: &mut Diagnostics) -> Read<Desir
     }
     let desired = known.and_then(|(cluster, issuer)| {
         let mut found = Diagnostics::default();
-        let roots =
-            root_certificate::trusted(&config.trusted_roots, Config::TRUSTED_ROOTS, diagnostics);
+        let roots = root_certificate::trusted(&config.roots(), Config::TRUSTED_ROOTS, diagnostics);
         let desired = Desired::read(config, cluster, issuer.issuer.clone(), roots, &mut found);
         if is_invalid {
             found.remove_at_attributes(&[Common::NODES]);

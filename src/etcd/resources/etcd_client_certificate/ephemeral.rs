@@ -46,7 +46,8 @@ pub(crate) struct Config {
     /// The PEM-encoded private key.
     #[tf(computed, sensitive)]
     private_key: Attr<String>,
-    /// The PEM-encoded root certificate of the cluster's CA.
+    /// The PEM-encoded root certificate of the cluster's CA. During a CA rotation, it has all the
+    /// `trusted_roots` of the cluster.
     #[tf(computed)]
     root_certificate: Attr<String>,
 }
@@ -108,7 +109,7 @@ impl DataSource<Config> for EphemeralCertificate {
 impl EphemeralCertificate {
     async fn issue(&self, config: &mut Config) -> Result<(), Diagnostics> {
         let mut diagnostics = Diagnostics::new();
-        let given = &config.cluster.cloned().map(|handle| handle.0).into();
+        let given: &Attr<ClusterHandle> = &config.cluster.cloned().map(|handle| handle.0).into();
         let read = cluster_handle::identify(given, &mut diagnostics).and_then(|cluster| {
             Some((cluster, cluster_handle::read_issuer(given, &mut diagnostics)?))
         });
@@ -151,7 +152,7 @@ impl EphemeralCertificate {
         })?;
         config.certificate = signed.chain_pem.into();
         config.private_key = key.serialize_pem().into();
-        config.root_certificate = root.into();
+        config.root_certificate = given.or_default().roots_or(root).into();
         Ok(())
     }
 }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use host::proto::Consumer;
-use model::{Diagnostics, Model as _, Path, json};
+use model::{Diagnostics, Model as _, Path};
 use planner::{
     config::timeouts::Operation,
     etcd_cluster::{self, ClusterState, Config, Desired, Observed, names},
@@ -29,7 +29,7 @@ fn from_registration(
     consumer: &Consumer,
 ) -> Option<(Config, Target<Desired>)> {
     let record = serde_json::from_str(&consumer.record).ok()?;
-    let mut state = json::from_json(&record, &Config::block().ty()).ok()?;
+    let mut state = crate::stored::arguments(&record, &Config::block().ty()).ok()?;
 
     import::reset_ssh_settings(&mut state);
     let mut state = Config::of(&state);

@@ -20,9 +20,7 @@ pub(super) fn read(
     let has_bad_nodes = of_nodes.has_errors();
     diagnostics.extend(of_nodes);
     let issuer = issuer_handle::read(&config.issuer, diagnostics);
-    let mut near_misses = config.final_snapshot.or_default().storage().near_misses();
-    // A recovery without the state cannot show that a value is unchanged.
-    near_misses.0.iter_mut().for_each(|found| found.is_error_if_new = config.restore.is_null());
+    let near_misses = config.final_snapshot.or_default().storage().near_misses();
     diagnostics.extend_in(Config::FINAL_SNAPSHOT, near_misses);
     let is_unknown = (nodes.is_unknown && !has_bad_nodes)
         || config.unknown_inputs().iter().any(|name| *name != Common::NODES);

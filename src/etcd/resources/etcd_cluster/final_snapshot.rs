@@ -1,7 +1,7 @@
 //! The `final_snapshot` block: a last backup before a cluster is destroyed.
 
 use formats::backup::Encryption;
-use model::{Attr, AttributeName, Diagnostics, Path, Severity, field::Field as _};
+use model::{Attr, AttributeName, Diagnostics, Path, field::Field as _};
 use planner::{
     backup::{Destination, FINAL_NAME, FinalSnapshot, Keys, instant},
     config::timeouts::Operation,
@@ -52,10 +52,9 @@ pub(super) fn check(block: &Attr<FinalSnapshot>) -> Diagnostics {
 pub(super) fn check_removal(block: &Attr<FinalSnapshot>) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let block = block.or_default();
-    diagnostics.extend_in(NAME, local_directory::check(&block.local));
     if block.s3.is_null() {
+        diagnostics.extend_in(NAME, local_directory::check(&block.local));
         for diagnostic in &mut diagnostics.0 {
-            diagnostic.severity = Severity::Error;
             diagnostic.hint.push_str(
                 " Apply that change before the destroy, which reads final_snapshot from the \
                  state. Nothing was removed.",

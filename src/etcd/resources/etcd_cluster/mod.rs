@@ -59,6 +59,8 @@ use crate::{
 pub(crate) struct EtcdCluster;
 
 impl Hosted for Config {
+    const SCHEMA_VERSION: i64 = 1;
+
     fn complete(change: &Change<Self>, planned: &mut Self, archives: &Archives) {
         planned.complete(&change.prior, &change.config, archives);
     }
@@ -73,17 +75,16 @@ impl Hosted for Config {
     fn check_configuration(config: &Self) -> Diagnostics {
         let mut diagnostics = issuer_handle::warn(&config.issuer.or_default());
         diagnostics.extend_in(Self::RESTORE, config.restore.or_default().check());
+        diagnostics.extend(restore::check(&config.restore.or_default()));
         diagnostics
     }
 
-    fn check_plan(change: &Change<Self>, planned: &Self) -> Diagnostics {
-        let prior = change.prior.restore.or_default();
-        let planned = planned.restore.or_default();
-        let mut diagnostics = restore::check_change(&prior, &planned);
+    fn check_plan(change: &Change<Self>, _planned: &Self) -> Diagnostics {
         if change.is_creation() {
-            diagnostics.extend(change.config.check_default_version());
+            change.config.check_default_version()
+        } else {
+            Diagnostics::new()
         }
-        diagnostics
     }
 
     fn check_removal(state: &Self) -> Diagnostics {

@@ -205,16 +205,16 @@ async fn check_releases_available(
         let Err(error) = context.downloads.offers(&release, configured.as_ref()).await else {
             if configured.is_none() && context.downloads.trusts_mirror_checksums() {
                 let file = release.file_name();
-                let warning = Diagnostic::warning(
+                let error = Diagnostic::error(
                     format!("Only the mirror's checksum verifies {file}"),
-                    "This provider version does not know the SHA-256 of the archive, so it trusts \
-                     the mirror's checksum file.",
+                    "This provider version does not know the SHA-256 of the archive, and whoever \
+                     can replace it on the mirror can replace its checksum too.",
                 )
                 .with_hint(format!(
                     "Write a line with the SHA-256 that the project publishes and {file} to a \
                      file, and set download {{ sha256sums = … }} to it."
                 ));
-                diagnostics.push(warning.at(Config::VERSION));
+                diagnostics.push(error.at(Config::VERSION));
             }
             continue;
         };

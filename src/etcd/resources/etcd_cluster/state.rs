@@ -69,6 +69,7 @@ fn handle(state: &Config, desired: &Desired) -> ClusterHandle {
         certificate_revocation: flag(desired.checks_revocation),
         http_gateway: flag(desired.has_gateway),
         password_only_clients: flag(desired.is_password_only),
+        trusted_roots: state.trusted_roots.clone(),
         client_port: i64::from(desired.client_port).into(),
         peer_port: i64::from(desired.peer_port).into(),
         members: state.members.clone(),

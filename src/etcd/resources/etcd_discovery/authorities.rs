@@ -150,7 +150,7 @@ impl Adoption<'_> {
     /// Adds the arguments with which the cluster's clients keep working after the members get new
     /// certificates.
     pub(super) fn keep_clients_working(&self, cluster: &mut Config) {
-        cluster.verify_client_name = false.into();
+        cluster.client_admission = "ca".into();
         if !self.server_sans.is_empty() {
             cluster.server_sans = self.server_sans.iter().cloned().collect();
         }

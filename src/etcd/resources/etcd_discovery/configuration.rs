@@ -2,17 +2,21 @@
 
 #![allow(clippy::disallowed_methods, reason = "prints values of any schema")]
 
-use model::{Attribute, AttributeName, Mode, Model as _, Value};
+use model::{Attr, Attribute, AttributeName, Mode, Model as _, Value};
 use planner::{
     config::{
         cluster_handle::ClusterHandle, common::Common, hcl::quoted, issuer_handle::IssuerHandle,
+        nodes::Nodes,
     },
-    etcd_cluster, etcd_step_ca,
+    etcd_backup_schedule, etcd_cluster, etcd_step_ca,
     lifecycle::on_hosts::OnHosts as _,
 };
 
 use super::hcl::{Body, literal};
-use crate::recorded::{Recorded, hosts_in, schema};
+use crate::{
+    config::{cluster_handle, issuer_handle},
+    recorded::{Recorded, hosts_in, schema},
+};
 
 /// Renders the resource and import blocks in the given order.
 pub(super) fn resources(all: &[Recorded]) -> String {
@@ -32,7 +36,8 @@ fn block(resource: &Recorded, all: &[Recorded]) -> String {
     let mut body = Body::default();
     for attribute in &schema.block.attributes {
         let value = resource.values.get(attribute.name);
-        if !is_configurable(attribute) || value.is_null() {
+        let is_inherited = attribute.name == Common::NODES.as_str() && inherits_nodes(resource);
+        if !is_configurable(attribute) || value.is_null() || is_inherited {
             continue;
         }
         let text = reference(attribute.name, value, all);
@@ -75,6 +80,23 @@ fn label(resource: &Recorded, all: &[Recorded]) -> String {
         Some(0) | None => label,
         Some(index) => format!("{label}_{}", index + 1),
     }
+}
+
+/// Whether a schedule or a client is on exactly the hosts of its cluster or CA. Without `nodes`, it
+/// follows them when they move.
+fn inherits_nodes(resource: &Recorded) -> bool {
+    if [etcd_cluster::Desired::KIND, etcd_step_ca::Desired::KIND].contains(&&*resource.kind) {
+        return false;
+    }
+    let values = etcd_backup_schedule::Config::of(&resource.values);
+    let inherited = match &values.issuer {
+        Attr::Null => cluster_handle::nodes(&values.cluster),
+        issuer => issuer_handle::nodes(issuer),
+    };
+    let hosts = |nodes: &Nodes| -> Vec<_> {
+        nodes.iter().map(|(key, node)| (key.clone(), node.host.clone())).collect()
+    };
+    !inherited.is_empty() && hosts(&inherited) == hosts(&values.common.nodes)
 }
 
 fn is_configurable(attribute: &Attribute) -> bool {
@@ -127,7 +149,6 @@ pub(crate) fn provider_configuration(settings: &Value) -> String {
 
 #[cfg(test)]
 mod tests {
-    use model::Attr;
     use planner::config::{common::Common, issuer_handle::IssuerNode};
 
     use super::*;

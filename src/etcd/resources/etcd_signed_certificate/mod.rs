@@ -92,7 +92,7 @@ impl EtcdSignedCertificate {
         state.id = id.into();
         state.issued = Issued {
             certificate: chain.into(),
-            root_certificate: root.into(),
+            root_certificate: state.cluster.or_default().roots_or(root).into(),
             expires_at: schedule.expires_at.into(),
             renew_at: schedule.renew_at.into(),
             status: READY.into(),

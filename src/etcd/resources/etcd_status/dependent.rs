@@ -20,15 +20,17 @@ use crate::etcd_rbac::rules;
 /// The listing includes other schedules, which may run every minute for a week in between.
 const LISTED_BACKUPS: u32 = 12_000;
 
-/// Only `doctor` sends a request to the bucket.
+/// Only commands send a request to the bucket, and no plan does.
 pub(super) async fn schedule(
     access: &HostAccess,
     (resource, observed): &(Resource, Observed),
     desired: &etcd_backup_schedule::Desired,
     depth: Depth<'_>,
 ) -> Dependent {
-    let lists_bucket =
-        depth.diagnoses(&desired.cluster.name) && desired.is_enabled && desired.s3.is_some();
+    let lacks_record = desired.nodes.keys().any(|key| observed.host(key).is_none());
+    let is_needed =
+        depth.diagnoses(&desired.cluster.name) || (depth == Depth::StatusCommand && lacks_record);
+    let lists_bucket = is_needed && desired.is_enabled && desired.s3.is_some();
     let schedule = desired.name.to_string();
     let request = &ListBackupsRequest { schedule, in_bucket: true, limit: LISTED_BACKUPS };
     let has_schedule = |key: &&_| observed.host(key).is_some_and(|host| host.owner.is_some());

@@ -28,6 +28,8 @@ use crate::{
 pub(crate) enum Depth<'a> {
     /// The facts that a refresh collects.
     Status,
+    /// Also the latest backup in the bucket, if a host that may have taken it is unreachable.
+    StatusCommand,
     /// Also the latest steps of applies.
     Watch,
     /// Also the facts that `doctor` needs, for the clusters with this name.

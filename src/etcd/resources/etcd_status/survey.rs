@@ -115,11 +115,7 @@ impl Survey {
                     clusters.push(Cluster { health, problems, ..found });
                 }
                 Desired::Authority(desired) => {
-                    let id =
-                        ca_subject(&desired.issuer()).and_then(|(_, id)| id).unwrap_or_default();
-                    let backups =
-                        self.dependents(&id).into_iter().filter_map(|one| one.backup).collect();
-                    let mut found = Authority { backups, ..Authority::new(desired, observed) };
+                    let mut found = self.authority(desired, observed);
                     if let Some(unknown) = unknown {
                         (found.health, found.problems) = unknown;
                         found.standbys.iter_mut().for_each(|standby| standby.state = "unknown");
@@ -167,7 +163,7 @@ impl Survey {
             {
                 let ca = self.resources.iter().find_map(|(ca, observed)| match &ca.desired {
                     Desired::Authority(ca) if ca.issuer().urls == desired.issuer.urls => {
-                        Some(Authority::new(ca, observed))
+                        Some(self.authority(ca, observed))
                     }
                     _ => None,
                 });
@@ -205,6 +201,16 @@ impl Survey {
             Desired::Schedule(one) if one.cluster.id == cluster_id => Some(&**one),
             _ => None,
         })
+    }
+
+    fn authority(
+        &self,
+        desired: &planner::etcd_step_ca::Desired,
+        observed: &Observed,
+    ) -> Authority {
+        let id = ca_subject(&desired.issuer()).and_then(|(_, id)| id).unwrap_or_default();
+        let backups = self.dependents(&id).into_iter().filter_map(|one| one.backup).collect();
+        Authority { backups, ..Authority::new(desired, observed) }
     }
 
     fn dependents(&self, cluster_id: &str) -> Vec<Dependent> {

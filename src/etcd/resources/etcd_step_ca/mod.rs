@@ -38,6 +38,10 @@ use crate::{
 pub(crate) struct EtcdStepCa;
 
 impl Hosted for Config {
+    fn complete(change: &Change<Self>, planned: &mut Self, _: &Archives) {
+        planned.complete(&change.prior, &change.config);
+    }
+
     fn check_configuration(config: &Self) -> Diagnostics {
         let mut diagnostics = Diagnostics::new();
         issuer_handle::check_fingerprint(
@@ -45,14 +49,10 @@ impl Hosted for Config {
             &config.restore.or_default().root_fingerprint,
             &mut diagnostics,
         );
+        let restore = RestoreConfig::from(config.restore.or_default());
+        diagnostics.extend_in(Self::RESTORE, restore.check());
+        diagnostics.extend(crate::restore::check(&restore));
         diagnostics
-            .extend_in(Self::RESTORE, RestoreConfig::from(config.restore.or_default()).check());
-        diagnostics
-    }
-
-    fn check_plan(change: &Change<Self>, planned: &Self) -> Diagnostics {
-        let restore = |values: &Self| values.restore.or_default().into();
-        crate::restore::check_change(&restore(&change.prior), &restore(planned))
     }
 
     fn check_removal(state: &Self) -> Diagnostics {

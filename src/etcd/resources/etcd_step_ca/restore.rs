@@ -1,6 +1,6 @@
 //! The `restore` block of a CA: finds the backup of its keys, and encrypts it to a helper.
 
-use model::Diagnostics;
+use model::{Diagnostic, Diagnostics};
 use planner::{
     backup::{CaRestore, Lineage},
     etcd_backup_schedule::ca_subject,
@@ -54,6 +54,17 @@ pub(super) async fn announce(view: &View, config: &Config) -> Diagnostics {
     if backup_to_restore(desired, &view.observed).is_none() {
         return Diagnostics::new();
     }
+    if desired.expected_root().is_none() {
+        let cause = "Without a state, nothing verifies the root in the backup, so any writer of \
+                     the bucket could have chosen it. Nothing was changed.";
+        return Diagnostic::error(format!("Restoring CA {} needs its root", desired.name), cause)
+            .with_hint(
+                "Set restore.root_fingerprint to what `step certificate fingerprint` prints for a \
+                 member's or a client's copy of the root.",
+            )
+            .at(Config::RESTORE)
+            .into();
+    }
     match find(desired, config).await {
         Ok(backup) => {
             let taken = backup.manifest.map(|manifest| {
@@ -63,18 +74,8 @@ pub(super) async fn announce(view: &View, config: &Config) -> Diagnostics {
                 "No reachable node has its keys.{} Certificates under its root remain valid.",
                 taken.unwrap_or_default()
             );
-            let mut diagnostics = Diagnostics::new();
             let summary = format!("CA {} will be restored from {}", desired.name, backup.name);
-            let warning =
-                diagnostics.warning(Config::RESTORE.member(CaRestore::FROM), summary, detail);
-            if desired.expected_root().is_none() {
-                warning.hint(
-                    "Nothing verifies that root, so any writer of the bucket could have \
-                     chosen it. Set restore.root_fingerprint to what `step certificate \
-                     fingerprint` prints for a client's copy of the root.",
-                );
-            }
-            diagnostics
+            Diagnostic::warning(summary, detail).at(Config::RESTORE.member(CaRestore::FROM)).into()
         }
         Err(error) => error.diagnostic(false).into(),
     }

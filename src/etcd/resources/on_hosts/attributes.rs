@@ -6,6 +6,9 @@ use tf_plugin::provider::Change;
 
 /// The model of a resource on hosts, which flattens [`Common`].
 pub(crate) trait Hosted: Model + AsRef<Common> + AsMut<Common> {
+    /// Raised when the states of earlier releases need a migration.
+    const SCHEMA_VERSION: i64 = 0;
+
     fn common(&self) -> &Common {
         self.as_ref()
     }

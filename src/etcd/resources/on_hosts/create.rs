@@ -8,8 +8,8 @@ use planner::{
     config::{common::Common, timeouts::Operation},
     lifecycle::{
         check::Stage,
-        creation::failure_hint,
         on_hosts::{OnHosts, OnHostsExt as _, View, refuse_survivors},
+        resumption::failure_hint,
     },
     observation::{facts::Fact, generation::Generation, observed::Observed},
 };
@@ -22,7 +22,6 @@ use super::{
     deletion, generation,
     observe::{PROBE_TIMEOUT, observe},
     outcome_of_run, reservation, resume,
-    unfinished::Unfinished,
 };
 use crate::{
     context::{Context, Setup},
@@ -31,14 +30,6 @@ use crate::{
         session::{self, Locked},
     },
 };
-
-pub(super) async fn create<K: ResourceType>(
-    setup: &Setup,
-    change: &Change<K::Config>,
-) -> Outcome<K::Config> {
-    // A failed creation stores nothing, so nothing is tainted.
-    try_create::<K>(setup, change, None).await.unwrap_or_else(Outcome::absent)
-}
 
 /// Creates a resource again under its ID, if the change declares all of its machines lost.
 /// Otherwise returns `None`.
@@ -77,7 +68,9 @@ pub(super) async fn recreate<K: ResourceType>(
         // A new machine at the same address may still have been booting.
         let lost: Vec<_> =
             lost.filter(|old| desired.nodes().values().all(|new| new.host != old.host)).collect();
-        let mut outcome = try_create::<K>(setup, change, Some(desired)).await?;
+        let target = Target { desired, ..Target::read::<K>(&context, &change.planned)? };
+        let view = observe_creation::<K>(&target, change).await?;
+        let mut outcome = try_create::<K>(&context, &target, change, view).await?;
         let forgotten = deletion::warn_forgotten(&context, &before, before.id(), &lost);
         outcome.diagnostics.0.extend(forgotten);
         Ok(outcome)
@@ -85,34 +78,27 @@ pub(super) async fn recreate<K: ResourceType>(
     Some(Box::pin(recreated).await)
 }
 
-async fn try_create<K: ResourceType>(
-    setup: &Setup,
+/// `view` was observed before locking: to find errors that the user must fix, and the order in
+/// which to lock the machines.
+pub(super) async fn try_create<K: ResourceType>(
+    context: &Context,
+    target: &Target<K::Desired>,
     change: &Change<K::Config>,
-    recreated: Option<K::Desired>,
+    view: View<K::Desired>,
 ) -> Result<Outcome<K::Config>, Diagnostics> {
-    let context = ready(setup)?;
-    let mut target = Target::read::<K>(&context, &change.planned)?;
-    target.desired = recreated.unwrap_or(target.desired);
     let owner = target.desired.owner();
-    // Before locking: find errors that the user must fix, and the order in which to lock the
-    // machines.
-    let view = observe_creation::<K>(&target, change).await?;
-    if let Some(unfinished) = Unfinished::<K>::find(setup, change, &view.observed.hosts).await {
-        reservation::reserve_name_on_machines(&context, &owner, &view.observed.hosts)?;
-        return Box::pin(unfinished.apply(setup, &target)).await;
-    }
-    let view = check::<K>(&target, change, view).await?;
-    reservation::reserve_name_on_machines(&context, &owner, &view.observed.hosts)?;
+    let view = check::<K>(target, change, view).await?;
+    reservation::reserve_name_on_machines(context, &owner, &view.observed.hosts)?;
     let locked = session::lock(&target.hosts, &owner, &view.observed.hosts)
         .await
         .map_err(|error| reservation::start_failed(&target.desired, &error))?;
-    let outcome = create_locked::<K>(&context, &target, &locked, change).await;
+    let outcome = create_locked::<K>(context, target, &locked, change).await;
     locked.release().await;
     outcome
 }
 
 /// Fails if a host cannot be observed.
-async fn observe_creation<K: ResourceType>(
+pub(super) async fn observe_creation<K: ResourceType>(
     target: &Target<K::Desired>,
     change: &Change<K::Config>,
 ) -> Result<View<K::Desired>, Diagnostics> {

@@ -96,7 +96,12 @@ pub(crate) async fn remove(
             }
         }
     }
-    diagnostics.extend(warn_kept(owner, kept_data_note, &kept));
+    let what = if delete_data {
+        "delete_data deletes only the copies that the host has recorded for this resource."
+    } else {
+        "It was moved aside."
+    };
+    diagnostics.extend(warn_kept(owner, &format!("{what}{kept_data_note}"), &kept));
     diagnostics.0.extend(warn_forgotten(hosts.context(), desired, id, &forgotten));
     diagnostics
 }
@@ -119,14 +124,10 @@ pub(super) fn warn_forgotten(
 
 /// One warning for the data on all hosts. Its summary names the owner, because Core shows only the
 /// first of several warnings with the same summary.
-fn warn_kept(owner: &str, kept_data_note: &str, paths: &[(&str, String)]) -> Diagnostics {
+fn warn_kept(owner: &str, cause: &str, paths: &[(&str, String)]) -> Diagnostics {
     let mut diagnostics = Diagnostics::new();
     if !paths.is_empty() {
-        let detail = format!(
-            "It was moved aside, next to any earlier copies.{kept_data_note} Delete it when you \
-             no longer need it:\n{}",
-            by_host(paths)
-        );
+        let detail = format!("{cause} Delete it when you no longer need it:\n{}", by_host(paths));
         diagnostics.warning(Path::NONE, format!("Data of {owner} is kept"), detail);
     }
     diagnostics
@@ -160,8 +161,8 @@ mod tests {
     fn one_warning_lists_the_kept_data_of_all_hosts() {
         let paths = [("a", "/deleted/1".to_owned()), ("b", "/deleted/2".to_owned())];
         assert_eq!(
-            texts(&warn_kept("etcd_cluster/k8s", "", &paths)),
-            ["Data of etcd_cluster/k8s is kept: It was moved aside, next to any earlier copies. \
+            texts(&warn_kept("etcd_cluster/k8s", "It was moved aside.", &paths)),
+            ["Data of etcd_cluster/k8s is kept: It was moved aside. \
               Delete it when you no longer need it:\n  a: /deleted/1\n  b: /deleted/2"]
         );
         assert_eq!(texts(&warn_kept("etcd_cluster/k8s", "", &[])), [""; 0]);

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use host::proto::ObserveRequest;
-use model::{Attr, AttributeName, Diagnostic, Diagnostics, Model, Schema, Value, json};
+use model::{Attr, AttributeName, Diagnostic, Diagnostics, Model, Schema, Value};
 use planner::{
     config::{common::Common, issuer_handle::IssuerNode, node::NodeConfig},
     etcd_cluster::Config,
@@ -142,7 +142,7 @@ pub(crate) fn recorded(schema: &Schema, id: &str, manifest: &str) -> Option<Valu
     let manifest = serde_json::from_str::<serde_json::Value>(manifest).ok()?;
     let mut record: serde_json::Value = serde_json::from_str(manifest["record"].as_str()?).ok()?;
     make_printable(&mut record);
-    let mut state = json::from_json(&record, &schema.block.ty()).ok()?;
+    let mut state = crate::stored::arguments(&record, &schema.block.ty()).ok()?;
     // Only the provider sets these, and a host must not choose the pinned keys or logins of others.
     Config::edit(&mut state, |state| {
         state.common.id = id.into();

@@ -77,8 +77,9 @@ pub(super) async fn leave<K: ResourceType>(
     context: &Arc<Context>,
     change: &Change<K::Config>,
     desired: &K::Desired,
+    remaining: &Observed,
 ) -> Diagnostics {
-    let mut diagnostics = try_leave::<K>(leaving::<K>(context, change, desired), change)
+    let mut diagnostics = try_leave::<K>(leaving::<K>(context, change, desired), change, remaining)
         .await
         .unwrap_or_else(|found| found);
     for diagnostic in diagnostics.0.iter_mut().filter(|diagnostic| diagnostic.is_error()) {
@@ -90,11 +91,17 @@ pub(super) async fn leave<K: ResourceType>(
 async fn try_leave<K: ResourceType>(
     leaving: Leaving<K::Desired>,
     change: &Change<K::Config>,
+    remaining: &Observed,
 ) -> Result<Diagnostics, Diagnostics> {
     let Some(target) = leaving? else { return Ok(Diagnostics::new()) };
     let mut state = change.planned.clone();
     if K::Desired::LEAVES_DEAD_HOSTS {
         state.common_mut().forget_unreachable = true.into();
+    }
+    let known = Observed::stored(&change.private);
+    let hosts: Vec<_> = target.hosts.keys().map(|key| known.host(key)).collect();
+    if let Some(erases) = K::Desired::erases_on_leaving(&hosts, remaining) {
+        state.common_mut().delete_data = erases.into();
     }
     remove_from_hosts::<K>(&target, &state, Diagnostics::new()).await
 }

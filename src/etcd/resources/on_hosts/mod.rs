@@ -4,6 +4,7 @@
 //! [`OnHosts`].
 
 mod attributes;
+mod complete;
 mod create;
 mod delete;
 pub(crate) mod deletion;
@@ -411,7 +412,22 @@ impl<K: ResourceType> Resource<K::Config> for HostResource<K> {
     }
 
     fn schema(&self) -> Schema {
-        K::Config::schema()
+        Schema { version: K::Config::SCHEMA_VERSION, ..K::Config::schema() }
+    }
+
+    fn upgrade(
+        &self,
+        version: i64,
+        raw: serde_json::Value,
+    ) -> BoxFuture<'_, Result<K::Config, Diagnostics>> {
+        let values = if version < K::Config::SCHEMA_VERSION {
+            crate::stored::arguments(&raw, &K::Config::block().ty())
+        } else {
+            Err(format!("A newer provider has written it, with schema version {version}."))
+        };
+        let summary = format!("Cannot read the state of {}", K::Desired::KIND);
+        let state = values.map(|values| K::Config::of(&values));
+        Box::pin(async move { state.map_err(|why| Diagnostic::error(summary, why).into()) })
     }
 
     fn identity(&self) -> Option<Identity> {
@@ -423,6 +439,7 @@ impl<K: ResourceType> Resource<K::Config> for HostResource<K> {
             let mut diagnostics = Diagnostics::new();
             let archives = Archives::default();
             K::read(config, &archives, &mut diagnostics);
+            let mut diagnostics = diagnostics.of_configuration();
             diagnostics.extend(<K::Config as Hosted>::check(config, &archives));
             diagnostics.extend(<K::Config as Hosted>::check_configuration(config));
             diagnostics.extend(config.common().timeouts.check());
@@ -449,7 +466,7 @@ impl<K: ResourceType> Resource<K::Config> for HostResource<K> {
     fn create(&self, change: Change<K::Config>) -> BoxFuture<'_, Outcome<K::Config>> {
         Box::pin(async move {
             let setup = self.shared.get();
-            finish::<K>(&setup, &change, create::create::<K>(&setup, &change).await).await
+            finish::<K>(&setup, &change, complete::create::<K>(&setup, &change).await).await
         })
     }
 

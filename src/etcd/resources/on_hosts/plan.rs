@@ -12,6 +12,7 @@ use planner::{
         check::Stage,
         clock,
         on_hosts::{OnHosts, OnHostsExt as _, View},
+        resumption::check_resumption,
     },
     observation::{
         generation::Generation,
@@ -51,13 +52,13 @@ pub(super) async fn plan<K: ResourceType>(
 
 /// Where the prior state of an update comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Prior<'a> {
+enum Prior<'a> {
     Stored,
     /// The record on the hosts of an unfinished creation.
     Rebuilt(&'a str),
 }
 
-pub(super) async fn plan_update<K: ResourceType>(
+async fn plan_update<K: ResourceType>(
     setup: &Setup,
     change: &Change<K::Config>,
     prior: Prior<'_>,
@@ -100,13 +101,8 @@ impl<'a, K: ResourceType> Draft<'a, K> {
         planned.common_mut().nodes = configured.nodes.normalize(&stored.nodes);
         <K::Config as Hosted>::complete(change, &mut planned, &archives);
         let mut diagnostics = Diagnostics::new();
-        let mut of_state = Diagnostics::new();
         let read = K::read(&planned, &archives, &mut diagnostics);
-        if diagnostics.iter().any(|diagnostic| diagnostic.is_error_if_new) && !change.is_creation()
-        {
-            K::read(&change.prior, &archives, &mut of_state);
-        }
-        let mut diagnostics = diagnostics.errors_since(&of_state);
+        let mut diagnostics = diagnostics.of_configuration().errors();
         diagnostics.extend(<K::Config as Hosted>::check(&planned, &archives));
         Self { setup, change, read, planned, diagnostics }
     }
@@ -287,5 +283,22 @@ impl<'a, K: ResourceType> Draft<'a, K> {
         } else {
             target
         })
+    }
+}
+
+impl<K: ResourceType> Unfinished<K> {
+    pub(super) async fn plan(&self, setup: &Setup, target: &Target<K::Desired>) -> Plan<K::Config> {
+        let state_name = &target.hosts.context().state_name;
+        let mut diagnostics = check_resumption(&target.desired, &self.journal, state_name);
+        if !diagnostics.has_errors() {
+            diagnostics.extend(self.diagnostics.clone());
+        }
+        let mut plan =
+            Box::pin(plan_update::<K>(setup, &self.change, Prior::Rebuilt(&self.record))).await;
+        if !diagnostics.has_errors() {
+            diagnostics.extend(plan.diagnostics);
+        }
+        plan.diagnostics = diagnostics;
+        plan
     }
 }

@@ -13,39 +13,34 @@ use model::{Diagnostics, Mode, Model};
 use planner::{
     config::nodes::Nodes,
     etcd_cluster::{Config, Manifest},
-    lifecycle::{
-        creation::{self, failure_hint},
-        on_hosts::{OnHosts, OnHostsExt as _},
-    },
+    lifecycle::{creation, on_hosts::OnHosts},
     observation::{
         facts::{Fact, JournalFact},
         observed::Observed,
     },
 };
-use tf_plugin::provider::{Change, Current, Outcome, Plan};
+use tf_plugin::provider::{Change, Current};
 
 use super::{
-    ResourceType, Target,
+    ResourceType,
     attributes::Hosted,
     import,
-    plan::{self, Prior},
     read::{self, Journal},
-    reservation, update,
 };
 use crate::{
     context::{Setup, known_archives},
-    remote::{facts::Facts, session},
+    remote::facts::Facts,
 };
 
 /// An unfinished creation that may hold data.
 pub(super) struct Unfinished<K: ResourceType> {
-    journal: JournalFact,
+    pub(super) journal: JournalFact,
     /// Its arguments, as its hosts record them.
-    record: String,
+    pub(super) record: String,
     /// The update from its recorded arguments to the configured ones.
-    change: Change<K::Config>,
+    pub(super) change: Change<K::Config>,
     /// The diagnostics of its refresh.
-    diagnostics: Diagnostics,
+    pub(super) diagnostics: Diagnostics,
 }
 
 impl<K: ResourceType> Unfinished<K> {
@@ -74,51 +69,6 @@ impl<K: ResourceType> Unfinished<K> {
             ..creation.clone()
         };
         Some(Self { journal: journal.clone(), record, change, diagnostics: refreshed.diagnostics })
-    }
-
-    pub(super) async fn plan(&self, setup: &Setup, target: &Target<K::Desired>) -> Plan<K::Config> {
-        let state_name = &target.hosts.context().state_name;
-        let mut diagnostics =
-            creation::check_resumption(&target.desired, &self.journal, state_name);
-        if !diagnostics.has_errors() {
-            diagnostics.extend(self.diagnostics.clone());
-        }
-        let mut plan =
-            Box::pin(plan::plan_update::<K>(setup, &self.change, Prior::Rebuilt(&self.record)))
-                .await;
-        if !diagnostics.has_errors() {
-            diagnostics.extend(plan.diagnostics);
-        }
-        plan.diagnostics = diagnostics;
-        plan
-    }
-
-    /// All hosts of `target` have just been observed.
-    pub(super) async fn apply(
-        self,
-        setup: &Setup,
-        target: &Target<K::Desired>,
-    ) -> Result<Outcome<K::Config>, Diagnostics> {
-        let Plan { planned, private, diagnostics, .. } = self.plan(setup, target).await;
-        if diagnostics.has_errors() {
-            return Err(diagnostics.errors());
-        }
-        let Target { hosts, desired, .. } = target;
-        let JournalFact { id, fingerprint, .. } = &self.journal;
-        let owner = desired.owner();
-        // A new host without an entry would suggest that a state has the resource.
-        session::begin(hosts, &owner, id, fingerprint)
-            .await
-            .map_err(|error| reservation::start_failed(desired, &error))?;
-        let hint = failure_hint::<K::Desired>(self.change.prior.common());
-        let change = Change { planned, private, ..self.change };
-        let mut outcome = Box::pin(update::update::<K>(setup, change)).await;
-        if let Some(error) = outcome.diagnostics.0.iter_mut().find(|found| found.is_error()) {
-            error.add_line(&hint);
-            return Err(outcome.diagnostics);
-        }
-        session::record_finished(hosts, &owner, id, &desired.creation_fingerprint()).await;
-        Ok(outcome)
     }
 }
 

@@ -212,7 +212,8 @@ impl<'a, K: ResourceType> Update<'a, K> {
         // A failed clean-up does not hold up the other hosts.
         let leaves_first = apply.view.leaves_first();
         if leaves_first {
-            diagnostics.extend(leave::<K>(context, change, &target.desired).await);
+            let remaining = &apply.view.observed;
+            diagnostics.extend(leave::<K>(context, change, &target.desired, remaining).await);
         }
         // A failed repair of the helper does not hold up the other hosts, and remains drift.
         if let Err(failure) = repaired {
@@ -222,7 +223,8 @@ impl<'a, K: ResourceType> Update<'a, K> {
         let mut diagnostics = self.check_result(&apply, &mut run_result, diagnostics)?;
         diagnostics.extend(K::notify(target, Event::Changed { prior }).await);
         if !leaves_first {
-            diagnostics.extend(leave::<K>(context, change, &target.desired).await);
+            let remaining = &run_result.observed;
+            diagnostics.extend(leave::<K>(context, change, &target.desired, remaining).await);
         }
         if diagnostics.has_errors() {
             return Err(diagnostics);

@@ -32,13 +32,10 @@ const AGE_EXTENSION: &str = ".age";
 /// The name of the block, in a cluster and in a CA.
 const BLOCK: AttributeName = planner::backup::RESTORE;
 
-/// Checks a new or changed block. Validation would also refuse an unused block that an earlier
-/// release accepted.
-pub(crate) fn check_change(prior: &RestoreConfig, planned: &RestoreConfig) -> Diagnostics {
+/// The validation that the planner does not perform.
+pub(crate) fn check(config: &RestoreConfig) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
-    if let Some(s3) = planned.source.s3.known()
-        && planned != prior
-    {
+    if let Some(s3) = config.source.s3.known() {
         diagnostics.extend_in(BLOCK, bucket::check_ca_certificate(&s3.place));
     }
     diagnostics

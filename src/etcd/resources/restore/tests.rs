@@ -21,13 +21,11 @@ fn an_invalid_ca_certificate_fails_every_plan_that_changes_the_block() {
         (block.source.s3, block.trigger) = (s3.into(), trigger);
         block
     };
-    let (unused, triggered) = (cluster(Attr::Null), cluster("now".into()));
-    for (prior, planned) in [(&RestoreConfig::default(), &unused), (&unused, &triggered)] {
-        let diagnostic = &check_change(prior, planned).0[0];
+    for block in [cluster(Attr::Null), cluster("now".into())] {
+        let diagnostic = &check(&block).0[0];
         assert!(diagnostic.is_error());
         assert_eq!(diagnostic.summary, "Invalid CA certificate");
     }
-    assert_eq!(check_change(&unused, &unused).0, []);
 }
 
 #[tokio::test]

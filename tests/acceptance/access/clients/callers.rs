@@ -8,13 +8,13 @@ use tests::{Outcome, Site, page::code};
 
 const MODEL: &str = include_str!("../../../../docs/security.md");
 
-/// The columns of the table. `client_admission` would refuse the last three for this cluster.
+/// The columns of the table.
 const MODES: [&str; 5] = [
     "client_admission = \"cluster\"",
     "http_gateway = true",
-    "verify_client_name = false",
-    "verify_client_name = false\nhttp_gateway = true",
-    "password_only_clients = true\nhttp_gateway = true",
+    "client_admission = \"ca\"",
+    "client_admission = \"ca\"\nhttp_gateway = true",
+    "client_admission = \"password\"\nhttp_gateway = true",
 ];
 
 const FORMER: &str = "--cert former.crt --key former.key";

@@ -8,7 +8,7 @@ use tests::{Outcome, Run, Site, page::demo_code, writer::while_writing_as};
 use crate::backups::Age;
 
 const GUIDE: &str = "docs/guides/authentication.md";
-pub(crate) const ON: &str = "password_only_clients = true";
+pub(crate) const ON: &str = "client_admission = \"password\"";
 pub(crate) const TOKEN_KEYS: &str = "/etc/etcd/ssl/etcd-demo-*-token.pem";
 const OPERATOR: (&str, &str) = ("ops", "ops-password");
 const NO_USER: &str = "user name is empty";

@@ -73,7 +73,7 @@ impl World {
 
     /// Deletes the expired backups and deltas, if the job's host is responsible for that.
     pub(crate) fn prune(&mut self, job: &Job) {
-        if !job.cleans_bucket {
+        if !job.prunes_bucket() {
             return;
         }
         let (folder, now_s) = (job.folder(), self.now_ms / 1000);

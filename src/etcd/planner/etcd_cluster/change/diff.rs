@@ -33,8 +33,27 @@ impl Change {
             forces_convergence: forces_convergence(before, desired),
             is_cutover: desired.migration.are_clients_moved && !before.migration.are_clients_moved,
             is_restore_applied: before.restore_trigger() == desired.restore_trigger(),
+            alters_members: before.settings() != desired.settings(),
             ..Self::default()
         }
+    }
+}
+
+impl Desired {
+    /// The configuration without what identifies the cluster, or describes a change.
+    pub(crate) fn settings(&self) -> Self {
+        self.with(|settings| {
+            // This attribute is not stored on hosts.
+            for node in settings.nodes.values_mut() {
+                node.machine = None;
+            }
+            settings.change = Change::default();
+            settings.adoption = crate::etcd_cluster::spec::adoption::Adoption::default();
+            settings.incarnation = 1;
+            settings.restored_from = None;
+            settings.id.clear();
+            settings.record.clear();
+        })
     }
 }
 

@@ -93,6 +93,8 @@ pub struct Change {
     pub completed_nodes: BTreeSet<NodeKey>,
     /// The lost cluster that a creation recovers.
     pub predecessor: Option<Predecessor>,
+    /// Whether the members, or anything that they run with, differ from the previous ones.
+    pub alters_members: bool,
     /// The record of the unfinished creation that this update resumes. It stands in for the state,
     /// so the hosts keep it, and their journals, until the update has succeeded.
     pub unsaved_record: Option<String>,
@@ -170,12 +172,6 @@ impl Desired {
     /// Whether adopted members move to this provider's units now.
     pub fn converges(&self) -> bool {
         self.adoption.converges || self.change.forces_convergence
-    }
-
-    /// Whether the member list has to change.
-    pub(crate) fn changes_members(&self) -> bool {
-        let Change { former, new_nodes, former_places, .. } = &self.change;
-        !(former.is_empty() && new_nodes.is_empty() && former_places.is_empty())
     }
 
     /// Whether the configuration has a `restore` block whose trigger the state does not have yet.

@@ -133,7 +133,7 @@ fn a_stale_survivor_leaves_and_the_backup_is_restored() {
 
             Recover from the latest backup in s3://acme/k8s/, of 2026-12-21T09:30:00Z. It is newer than every other current copy that can be read.
             1. Remove the cluster from the hosts that still have it, so that they cannot serve beside the restored one. Their data is moved aside, and their nodes then count as gone, although they keep their hosts:
-                 ssh 10.0.1.11 sudo env ETCD_NODE_AS_OF=7 /opt/etcd-node/current/etcd-node leave etcd_cluster/k8s 0123456789abcdef
+                 ssh 10.0.1.11 sudo /opt/etcd-node/current/etcd-node leave etcd_cluster/k8s 0123456789abcdef as-of 7
             2. Give nodes 2, 3 new hosts in `nodes`, and record the host keys. Set `forget_unreachable = true` on each client certificate whose host is lost.
             3. Add this block to cluster k8s, in place of any other `restore` block. The bucket's credentials come from the AWS credential chain, and identity.txt holds the private key of one of the schedule's recipients:
                  restore {
@@ -305,7 +305,7 @@ fn a_backup_beside_a_survivor_is_refused_with_the_command_that_cleans_it() {
     }
     let refusals = about_copies(&plan(moved, &survivor(false, bucket(1, Some(90)))).errors());
     let [refusal] = &refusals[..] else { panic!("{refusals:?}") };
-    assert!(refusal.contains("ssh 10.0.1.11 sudo env ETCD_NODE_AS_OF=7 "), "{refusal}");
+    assert!(refusal.contains("ssh 10.0.1.11 sudo ") && refusal.contains(" as-of 7"), "{refusal}");
 }
 
 #[test]

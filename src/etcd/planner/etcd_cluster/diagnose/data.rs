@@ -3,6 +3,7 @@
 use formats::etcd::{alarm::Alarm, divergence::Verdict};
 
 use crate::{
+    etcd_cluster::render::compaction,
     etcd_cluster::state::{
         cluster::ClusterState,
         corruption,
@@ -11,7 +12,7 @@ use crate::{
     },
     name::NodeKey,
     options::attribute_of,
-    problem::{Problem, ProblemKind},
+    problem::{Action, Problem, ProblemKind},
 };
 
 /// etcd keeps an alarm until it is disarmed, even after its cause is fixed.
@@ -66,15 +67,28 @@ pub(super) fn divergence(state: &ClusterState<'_>, key: &NodeKey) -> Option<Prob
 
 pub(super) fn full_database(state: &ClusterState<'_>, key: &NodeKey) -> Option<Problem> {
     let desired = state.desired;
-    let bytes = state.response(key)?.database_size_bytes;
-    is_nearly_full(desired, bytes).then(|| {
-        let used = mebibytes(bytes);
-        let quota = mebibytes(desired.quota_bytes());
-        let host = &desired.nodes[key].host;
-        let text = format!("the database on {host} uses {used} of its {quota} quota");
-        let problem = Problem::new(ProblemKind::DatabaseNearlyFull, text);
-        problem.at(attribute_of("quota-backend-bytes")).detail(
-            "When the database reaches the quota, etcd rejects writes and raises a NOSPACE alarm.",
-        )
-    })
+    let etcd = state.response(key)?;
+    if !is_nearly_full(desired, etcd.database_size_bytes) {
+        return None;
+    }
+    let (size, quota) = (mebibytes(etcd.database_size_bytes), mebibytes(desired.quota_bytes()));
+    let host = &desired.nodes[key].host;
+    let mut text = format!("the database on {host} uses {size} of its {quota} quota");
+    let mut action = None;
+    if is_nearly_full(desired, etcd.database_used_bytes) {
+        let is_compacted = etcd.has_alarm(&Alarm::NoSpace) && !etcd.has_history;
+        let cause =
+            if is_compacted { "live keys fill it" } else { "if it stays full after a compaction" };
+        let larger = desired.quota_bytes().saturating_mul(2);
+        text = format!("{text}; {cause}: delete keys, or set quota_backend_bytes = {larger}");
+        let [_, service] = compaction::units(&desired.name);
+        let command = format!("systemctl start {service}");
+        let can_compact = !is_compacted && compaction::timer(desired).is_some();
+        action = can_compact.then(|| Action::OnHost { host: host.clone(), command });
+    }
+    let mut problem = Problem::new(ProblemKind::DatabaseNearlyFull, text);
+    problem.action = action;
+    Some(problem.at(attribute_of("quota-backend-bytes")).detail(
+        "When the database reaches the quota, etcd rejects writes and raises a NOSPACE alarm.",
+    ))
 }

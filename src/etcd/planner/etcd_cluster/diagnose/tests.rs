@@ -89,7 +89,7 @@ fn warns_about_a_full_database_an_alarm_and_an_unmanaged_member() {
         &expect![[r#"
             Cluster k8s: node 2 (10.0.1.12) raised the alarm NOSPACE
             The database has reached its quota, and the cluster rejects all writes except deletions.
-            Hint: Apply. The apply compacts the history if necessary, defragments the members and disarms the alarm. If the alarm remains, raise quota_backend_bytes or delete keys, and apply again."#]],
+            Hint: A timer clears the alarm within minutes if old revisions fill the database, and so does an apply. If the alarm remains, raise quota_backend_bytes or delete keys, and apply."#]],
     );
     let unmanaged = |observed: &mut Observed| {
         let other = MemberFact { id: 0xabc, name: "other".to_owned(), ..MemberFact::default() };

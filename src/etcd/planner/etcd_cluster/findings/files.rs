@@ -11,7 +11,7 @@ use crate::{
         findings::{Finding, Remedy, drifted, requested},
         names,
         render::{
-            defragmentation,
+            compaction, defragmentation,
             files::{self, InitialState, effective, significant_lines},
             gateway::GatewayFiles,
             layout::Part,
@@ -40,6 +40,10 @@ pub(super) fn written(
     let node = &desired.nodes[key];
     let unit = host.units.get(&names::unit(&desired.name, key));
     for file in layout.files(Part::MemberFiles) {
+        if compaction::is_new(desired, host, &file.path) {
+            found.extend(compaction::is_observed(desired, host).then(|| requested(Remedy::Write)));
+            continue;
+        }
         let Some(fact) = host.files.get(&file.path) else {
             // The options that the member read from the deleted file are unknown.
             let needs_restart = !file.unit && bootstrapped && unit.is_some_and(UnitFact::is_up);
@@ -60,7 +64,8 @@ pub(super) fn written(
         let managed = if file.unit { managed.or_stricter(0) } else { managed };
         found.extend(managed.access(fact).map(|sentence| drifted(sentence, Remedy::Write)));
     }
-    let mut obsolete_paths = defragmentation::unwanted(desired).into_iter();
+    let mut obsolete_paths =
+        defragmentation::unwanted(desired).into_iter().chain(compaction::unwanted(desired));
     let is_ours = |path: String| {
         let fact = host.files.get(&path);
         fact.is_some_and(|fact| fact.owner == names::owner(&desired.name))

@@ -9,7 +9,9 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         names,
-        render::{certificate::admitted, defragmentation, gateway::GatewayFiles, revocation},
+        render::{
+            certificate::admitted, compaction, defragmentation, gateway::GatewayFiles, revocation,
+        },
         spec::{
             access::Admission,
             disks::Disks,
@@ -77,6 +79,7 @@ fn files_with_initial_cluster(
     for role in Role::ALL {
         files.extend(renewal(desired, key, role));
     }
+    files.extend(compaction::files(desired));
     files.extend(defragmentation::files(desired, key));
     files.extend(revocation::files(desired));
     files

@@ -47,12 +47,9 @@ fn required_name(desired: &Desired) -> Option<String> {
     (desired.access().admission != Admission::WholeCa).then(|| admitted(desired, Role::Client))
 }
 
-/// The items that must precede the configuration file.
-pub(crate) fn prerequisites(desired: &Desired, key: &NodeKey) -> Vec<Item> {
-    let Some(files) = GatewayFiles::in_use(desired, key) else {
-        // An older helper lacks the unit's `ExecStop` command.
-        return Vec::from_iter(desired.has_gateway.then_some(Item::TimerHelper));
-    };
+/// The item that must precede the configuration file.
+pub(crate) fn prerequisites(desired: &Desired, key: &NodeKey) -> Option<Item> {
+    let files = GatewayFiles::in_use(desired, key)?;
     let trust = Item::GatewayTrust {
         roots_path: desired.trusted_path(),
         client_name: required_name(desired).unwrap_or_default(),
@@ -61,9 +58,7 @@ pub(crate) fn prerequisites(desired: &Desired, key: &NodeKey) -> Vec<Item> {
         user: desired.user.clone(),
         group: names::GROUP,
     };
-    // The defragmentation timer of an older helper cannot read a configuration file with the
-    // gateway.
-    vec![trust, Item::TimerHelper]
+    Some(trust)
 }
 
 /// The path of the key that an earlier configuration may have left.

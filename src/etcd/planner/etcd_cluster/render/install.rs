@@ -8,14 +8,14 @@ use crate::{
         names,
         render::{
             certificate::{CERTIFICATE_MODE, KEY_MODE},
-            defragmentation,
+            compaction, defragmentation,
             files::{InitialState, files, files_to_join},
             gateway,
             layout::{Part, layout, user},
             revocation::{self, revocation_timer},
             running::running_config,
         },
-        spec::{client_address::ClientAddress, trust},
+        spec::trust,
         state::{
             cluster::ClusterState, inputs::origin::Origin,
             network::peer_urls::must_start_at_old_address,
@@ -113,12 +113,12 @@ pub fn written(desired: &Desired, key: &NodeKey, phase: InitialState) -> Vec<Ite
     });
     // The proxy is removed first, because only the member's unit shows that there is a proxy.
     let proxy = Item::Absent(unit_path(&names::proxy_unit(&desired.name, key)));
-    // Before 0.7.0, the helper that timers run finds no local endpoint in a wildcard.
-    let helper = (desired.client_address == ClientAddress::All).then_some(Item::TimerHelper);
-    let items = helper.into_iter().chain([proxy]).chain(gateway::prerequisites(desired, key));
+    // The units may use commands, and the configuration options, that an earlier helper lacks.
+    let items = [Item::TimerHelper, proxy].into_iter().chain(gateway::prerequisites(desired, key));
     let items = items.chain(files.map(Item::File)).chain(configured);
     let unwanted = defragmentation::unwanted(desired)
         .into_iter()
+        .chain(compaction::unwanted(desired))
         .chain(gateway::unwanted(desired, key))
         .chain(revocation::unwanted(desired))
         .map(Item::Absent);
@@ -162,6 +162,7 @@ pub fn units(desired: &Desired, key: &NodeKey) -> Vec<(String, &'static str)> {
         let [timer, _] = defragmentation::units(&desired.name);
         timers.push(timer);
     }
+    timers.extend(compaction::timer(desired));
     timers.extend(revocation_timer(desired));
     let mut units = vec![(names::unit(&desired.name, key), "multi-user.target")];
     units.extend(timers.into_iter().map(|timer| (timer, "timers.target")));

@@ -7,7 +7,7 @@ use crate::{
         change::Desired,
         names,
         render::{
-            defragmentation,
+            compaction, defragmentation,
             files::{InitialState, files},
             gateway::GatewayFiles,
         },
@@ -113,6 +113,7 @@ pub(crate) fn layout(
         let [timer, _] = defragmentation::units(name);
         layout.observe([unit_path(&timer)]);
     }
+    layout.observe(compaction::unwanted(desired).into_iter().take(1));
     layout
 }
 

@@ -1,6 +1,7 @@
 //! What hosts get: the configuration file, units, certificate requests and other items.
 
 pub(crate) mod certificate;
+pub(crate) mod compaction;
 pub(crate) mod defragmentation;
 pub(crate) mod files;
 pub(crate) mod gateway;

@@ -52,8 +52,8 @@ pub struct Config {
     pub certificate_revocation: Attr<bool>,
     /// Which clients can connect: `cluster`, those with a certificate for this cluster; `ca`, those
     /// with any certificate from its CA, including those of other clusters; or `password`, [anyone
-    /// who logs in](../guides/authentication.md#password-only-clients). Prefer it to
-    /// `verify_client_name` and `password_only_clients`, which select the same modes. Changing it
+    /// who logs in](../guides/authentication.md#password-only-clients). With `password`, members
+    /// ignore client certificates, and authentication must already be enabled. Changing it
     /// triggers a rolling restart. Default: `cluster`.
     #[tf(optional)]
     pub client_admission: Attr<String>,
@@ -62,13 +62,6 @@ pub struct Config {
     /// `address`, `advertise` and `server_sans`. It cannot be changed.
     #[tf(optional)]
     pub certificate_domain: Attr<String>,
-    /// Whether a client certificate must contain the cluster's client name. If `false`, members
-    /// accept every certificate from the CA, including those of its other clusters and those that
-    /// [a previous tool](../guides/migrate-from-etcd-ansible.md) requested. Changing it triggers a
-    /// rolling restart. Default: `true`. **Deprecated:** use `client_admission = "ca"` instead of
-    /// `false`.
-    #[tf(optional)]
-    pub verify_client_name: Attr<bool>,
     /// Provisioner password of a step-ca that this provider does not manage. It is needed whenever
     /// certificates are issued, and is never stored.
     #[tf(optional, write_only)]
@@ -139,13 +132,6 @@ pub struct Config {
     /// a rolling restart. Default: `false`.
     #[tf(optional)]
     pub http_gateway: Attr<bool>,
-    /// Whether clients [log in with only a
-    /// password](../guides/authentication.md#password-only-clients), over TLS. Members then ignore
-    /// client certificates, so clients that are identified by one, such as kube-apiserver, lose
-    /// access. Authentication must already be enabled. Changing it triggers a rolling restart.
-    /// Default: `false`. **Deprecated:** use `client_admission = "password"` instead of `true`.
-    #[tf(optional)]
-    pub password_only_clients: Attr<bool>,
     /// Hour of the day (UTC) at which systemd timers defragment the members, one at a time. A
     /// member serves no requests while it is defragmented, so the timer acts only if at least a
     /// third of the database file is free, no change is in progress and all members are healthy.
@@ -324,7 +310,8 @@ fn common() -> Block {
                changed.",
         nodes: &nodes,
         inherits_nodes: false,
-        delete_data: "Whether destroying the cluster deletes its data directories. If `false`, \
-                      they are moved aside and stay on the hosts.",
+        delete_data: "Whether destroying the cluster deletes its data directories, and the copies \
+                      that restores and repairs have moved aside. If `false`, they stay on the \
+                      hosts. Backups and the final snapshot always stay.",
     })
 }

@@ -16,8 +16,8 @@ impl Config {
         self.incarnation = Attr::unknown();
     }
 
-    /// Plans the version, the user, the checksums and the backup to restore. `prior` is the default
-    /// if the cluster is new.
+    /// Plans the version, the user, the timing, the checksums and the backup to restore. `prior` is
+    /// the default if the cluster is new.
     pub fn complete(&mut self, prior: &Self, config: &Self, archives: &Archives) {
         let is_new = *prior == Self::default();
         if self.version.is_null() {
@@ -29,6 +29,12 @@ impl Config {
         if is_new && self.user.is_null() {
             self.user = dedicated_user(&self.common.name);
         }
+        let forms_cluster = if self.take_over.is_unknown() || self.join_endpoints.is_unknown() {
+            if is_new { Attr::unknown() } else { false.into() }
+        } else {
+            (is_new && !self.take_over.is_true() && self.join_endpoints.is_null()).into()
+        };
+        self.options.attributes.complete_timing(&config.options.attributes, &forms_cluster);
         if config.release_sha256.is_null() {
             if is_new || prior.version == self.version {
                 self.correct_pins(archives);

@@ -1,4 +1,4 @@
-//! What `password_only_clients` requires of the rest of the configuration (ADR 25).
+//! What password-only clients require of the rest of the configuration (ADR 25).
 
 use model::{AttributeName, Diagnostics};
 use semver::Version;
@@ -8,7 +8,8 @@ use crate::{
     release::version,
 };
 
-pub(crate) const ATTRIBUTE: AttributeName = Config::PASSWORD_ONLY_CLIENTS;
+pub(crate) const ATTRIBUTE: AttributeName = Config::CLIENT_ADMISSION;
+pub(crate) const SETTING: &str = "client_admission = \"password\"";
 
 /// Reports each unmet requirement as an error.
 pub(super) fn is_valid(spec: &Spec, diagnostics: &mut Diagnostics) -> bool {
@@ -16,7 +17,7 @@ pub(super) fn is_valid(spec: &Spec, diagnostics: &mut Diagnostics) -> bool {
         return true;
     }
     let mut refuse = |summary: &str, cause: &str, hint: &str| {
-        diagnostics.error(ATTRIBUTE, format!("{ATTRIBUTE} {summary}"), cause).hint(hint);
+        diagnostics.error(ATTRIBUTE, format!("{SETTING} {summary}"), cause).hint(hint);
     };
     if !spec.is_root() {
         refuse(
@@ -24,7 +25,7 @@ pub(super) fn is_valid(spec: &Spec, diagnostics: &mut Diagnostics) -> bool {
             "Without a certificate, only etcd's authentication protects the data.",
             &format!(
                 "First apply admin_user = \"root\" and an etcd_rbac, without take_over. Then set \
-                 {ATTRIBUTE}."
+                 {SETTING}."
             ),
         );
     }

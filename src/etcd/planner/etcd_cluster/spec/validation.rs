@@ -141,7 +141,7 @@ impl Spec {
             migration,
             record: String::new(),
         })
-        .filter(|spec| is_access_valid(config, spec, diagnostics))
+        .filter(|spec| password_only::is_valid(spec, diagnostics))
     }
 }
 
@@ -421,22 +421,7 @@ fn read_migration(config: &Config, diagnostics: &mut Diagnostics) -> Migration {
 fn read_admission(config: &Config, diagnostics: &mut Diagnostics) -> (bool, super::ClientNames) {
     use super::ClientNames::{Any, Verified};
 
-    let Some(named) = config.client_admission.as_deref() else {
-        let names = if config.verify_client_name.known() == Some(&false) { Any } else { Verified };
-        return (config.password_only_clients.is_true(), names);
-    };
-    for (alias, value) in [
-        (Config::PASSWORD_ONLY_CLIENTS, &config.password_only_clients),
-        (Config::VERIFY_CLIENT_NAME, &config.verify_client_name),
-    ] {
-        if !value.is_null() {
-            diagnostics.error(
-                alias,
-                format!("{alias} cannot be set together with client_admission"),
-                format!("Remove {alias}."),
-            );
-        }
-    }
+    let named = config.client_admission.as_deref().unwrap_or("cluster");
     if !["cluster", "ca", "password"].contains(&named) {
         diagnostics.error(
             Config::CLIENT_ADMISSION,
@@ -445,27 +430,6 @@ fn read_admission(config: &Config, diagnostics: &mut Diagnostics) -> (bool, supe
         );
     }
     (named == "password", if named == "ca" { Any } else { Verified })
-}
-
-/// An unsafe or ineffective combination is refused only in a configuration with `client_admission`.
-/// Earlier releases accepted the others, so their plans warn.
-fn is_access_valid(config: &Config, spec: &Spec, diagnostics: &mut Diagnostics) -> bool {
-    if let Some(flaw) = spec.access().combination_warning()
-        && !config.client_admission.is_null()
-    {
-        let alias = if spec.is_password_only {
-            "password_only_clients = true"
-        } else {
-            "verify_client_name = false"
-        };
-        let hint = format!(
-            "{} To accept this combination, replace client_admission with {alias}.",
-            flaw.hint
-        );
-        diagnostics.error(Config::CLIENT_ADMISSION, flaw.summary, flaw.cause).hint(hint);
-        return false;
-    }
-    password_only::is_valid(spec, diagnostics)
 }
 
 fn read_adoption(config: &Config, diagnostics: &mut Diagnostics) -> Adoption {

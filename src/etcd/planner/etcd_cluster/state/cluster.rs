@@ -11,7 +11,6 @@ use semver::Version;
 use crate::{
     etcd_cluster::{
         change::Desired,
-        render::files::fingerprint,
         state::inputs::{
             membership::{Standing, standing},
             versions::{change_format, running},
@@ -26,22 +25,6 @@ use crate::{
     name::NodeKey,
     observation::{facts::MemberFact, observed::Observed},
 };
-
-/// Whether the members of an unfinished creation serve, and differ from the configuration. They
-/// must then change as those of any running cluster do: one at a time, and others can only join.
-fn must_change_serving(desired: &Desired, observed: &Observed) -> bool {
-    let differs = |key: &NodeKey| {
-        let Some(node) = desired.nodes.get(key) else { return true };
-        let manifest = observed.manifest(key).filter(|_| observed.origin(key).is_none());
-        manifest.is_some_and(|manifest| {
-            let started_with = manifest.started_with;
-            (!started_with.is_empty() && started_with != fingerprint(desired, key, node))
-                || running(desired, observed, key).is_some_and(|found| found != desired.version)
-        })
-    };
-    let mut serving = observed.hosts.keys().filter(|key| observed.is_healthy(key));
-    serving.any(|key| desired.changes_members() || differs(key))
-}
 
 /// The observed state of one member.
 #[derive(Clone, Debug)]
@@ -106,7 +89,11 @@ impl<'a> ClusterState<'a> {
             observed: Arc::clone(facts),
             members: Arc::new(keys.into_iter().map(|key| (key.clone(), member(key))).collect()),
             has_member_list: list.is_some(),
-            is_bootstrapped: observed.bootstrapped() || must_change_serving(desired, observed),
+            // The members of an unfinished creation that serve change as those of any running
+            // cluster do: one at a time, and others can only join them.
+            is_bootstrapped: observed.bootstrapped()
+                || (desired.change.alters_members
+                    && observed.hosts.keys().any(|key| observed.is_healthy(key))),
             quorum: Quorum::of(voters.unwrap_or(desired.nodes.len()).max(1)),
             voters: Voters::observed(desired, observed),
             format_change: change_format(desired, observed),

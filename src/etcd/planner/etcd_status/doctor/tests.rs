@@ -50,13 +50,13 @@ fn each_finding_has_its_action() {
         warning: node 2 (10.0.1.12): etcd-k8s-2.service logged: failed to read WAL
           None
         warning: node 2 (10.0.1.12): etcd-k8s-2.service logged: wal: max entry size limit exceeded
-          Some(Inspect { host: "10.0.1.12", command: "journalctl -u etcd-k8s-2.service -n 50 --no-pager" })
+          Some(OnHost { host: "10.0.1.12", command: "journalctl -u etcd-k8s-2.service -n 50 --no-pager" })
         warning: 10.0.1.13:2380 cannot be reached from 10.0.1.11 (timed out): open TCP ports 2380 and 2379 between all hosts of the cluster, and 2379 to its clients. No host firewall was detected on 10.0.1.13, so check the security group or network firewall.
           None
         warning: node 1 (10.0.1.11): WAL fsync takes up to 64 ms; etcd recommends less than 10 ms
-          Some(Inspect { host: "10.0.1.11", command: "cat /proc/pressure/io" })
+          Some(OnHost { host: "10.0.1.11", command: "cat /proc/pressure/io" })
         warning: the clock skew between the hosts is 1 min; node 1 (10.0.1.11) is ahead
-          Some(Inspect { host: "10.0.1.11", command: "timedatectl timesync-status" })"#]].assert_eq(&findings);
+          Some(OnHost { host: "10.0.1.11", command: "timedatectl timesync-status" })"#]].assert_eq(&findings);
 }
 
 #[test]
@@ -118,10 +118,11 @@ fn a_stopped_ca_comes_before_its_symptom_and_is_no_firewall() {
         problems: vec![Problem::repairable(ProblemKind::CaDown, "step-ca is stopped")],
     };
     let findings = diagnose(&desired, &observed, &[schedule()], Some(&ca)).problems;
-    assert!(!findings[1].advice().concat().contains("port"));
+    assert!(!findings[2].advice().concat().contains("port"));
     assert_eq!(findings[0].sentence, "CA main: step-ca is stopped");
+    assert!(findings[1].sentence.starts_with("CA main: its private keys exist only on 10.0.1.10"));
     let actions: Vec<_> = findings.into_iter().map(|finding| finding.action).collect();
-    assert_eq!(actions, [Some(Action::PlanAndApply), None]);
+    assert_eq!(actions, [Some(Action::PlanAndApply), None, None]);
 }
 
 #[test]

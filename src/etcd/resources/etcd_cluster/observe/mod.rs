@@ -12,8 +12,8 @@ use host::proto::{
 use planner::{
     etcd_cluster::{
         ClusterState, Departure, Desired, Observed, Reach, Role, Trust, added, admitted,
-        copies::are_needed, defragmentation_units, election_wait, kept_stem, names,
-        other_trusted_roots, peer_ports, queries, revocation_timer, without_data,
+        compaction_units, copies::are_needed, defragmentation_units, election_wait, kept_stem,
+        names, other_trusted_roots, peer_ports, queries, revocation_timer, without_data,
     },
     host::disk_space,
     name::NodeKey,
@@ -431,6 +431,7 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     let renewals = Role::ALL.map(|role| names::renewal(&desired.name, role.as_str()));
     let renewals =
         renewals.iter().flat_map(|stem| [format!("{stem}.timer"), format!("{stem}.service")]);
+    let [compaction, _] = compaction_units(&desired.name);
     let [defragmentation, _] = defragmentation_units(&desired.name);
     let others = desired.nodes.iter().filter(|(other, _)| *other != key);
     let (dials, firewall_address) = if desired.change.former_places.is_empty() {
@@ -448,7 +449,7 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
         peers: others.map(|(_, node)| node.address.to_string()).collect(),
         units: std::iter::once(names::unit(&desired.name, key))
             .chain(renewals)
-            .chain([names::DRAIN_UNIT.to_owned()])
+            .chain([names::DRAIN_UNIT.to_owned(), compaction])
             .chain(revocation_timer(desired))
             .chain(desired.defragmentation_hour.map(|_| defragmentation))
             .collect(),

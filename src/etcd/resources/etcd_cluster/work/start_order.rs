@@ -19,7 +19,7 @@ use tokio::{
 use super::{ClusterWork, lock_ignoring_poison};
 use crate::etcd_cluster::observe;
 
-/// etcd's timeout of that request, with the default election timeout. A longer wait would cost more
+/// etcd's timeout of that request, with an election timeout of 5 s. A longer wait would cost more
 /// than it saves.
 pub(super) const HASH_TIMEOUT: Duration = Duration::from_secs(15);
 

@@ -8,7 +8,10 @@ use crate::{
         change::Desired,
         names,
         preflight::View,
-        spec::{config::Config, password_only::ATTRIBUTE},
+        spec::{
+            config::Config,
+            password_only::{ATTRIBUTE, SETTING},
+        },
         state::cluster::ClusterState,
     },
     name::NodeKey,
@@ -40,7 +43,7 @@ pub(crate) fn check(view: &View, state: &ClusterState<'_>, diagnostics: &mut Dia
         diagnostics
             .error(
                 ATTRIBUTE,
-                format!("{ATTRIBUTE} requires authentication"),
+                format!("{SETTING} requires authentication"),
                 format!(
                     "Anyone who can reach the client port might be able to read and write all \
                      keys, because {why}. Nothing was changed."
@@ -56,8 +59,8 @@ fn refusal(before: Option<&Desired>, state: &ClusterState<'_>) -> Option<Diagnos
     let keys = || state.nodes();
     let enable_first = |why: String| {
         let hint = format!(
-            "Apply the cluster without {ATTRIBUTE}, together with an etcd_rbac that enables \
-             authentication. Then set {ATTRIBUTE} and apply again."
+            "Apply the cluster without {SETTING}, together with an etcd_rbac that enables \
+             authentication. Then set {SETTING} and apply again."
         );
         Some(Diagnostic::refusal(why, hint))
     };
@@ -88,7 +91,7 @@ fn refusal(before: Option<&Desired>, state: &ClusterState<'_>) -> Option<Diagnos
     let lost = keys().filter(existed).find(|key| state.host(key).is_none())?;
     Some(Diagnostic::refusal(
         format!("{} is unreachable and cannot be checked", desired.label(lost)),
-        format!("Bring the host back or replace it. Then set {ATTRIBUTE}."),
+        format!("Bring the host back or replace it. Then set {SETTING}."),
     ))
 }
 
@@ -108,11 +111,11 @@ pub fn check_snapshot(desired: &Desired, has_authentication: bool) -> Option<Dia
     (desired.is_password_only && !has_authentication).then(|| {
         Diagnostic::refusal(
             format!(
-                "authentication is disabled in the backup, so with {ATTRIBUTE} anyone who can \
+                "authentication is disabled in the backup, so with {SETTING} anyone who can \
                  reach the client port could read and write all keys"
             ),
             format!(
-                "No data was replaced. Choose a backup with authentication, or remove {ATTRIBUTE} \
+                "No data was replaced. Choose a backup with authentication, or remove {SETTING} \
                  for this restore and set it again after etcd_rbac has enabled authentication."
             ),
         )
@@ -136,7 +139,7 @@ pub(crate) fn problems(state: &ClusterState<'_>) -> Vec<Problem> {
         );
         let hint = format!(
             "Apply the cluster's etcd_rbac now, which enables authentication again. If there is \
-             none, remove {ATTRIBUTE} and apply. Afterwards, change every password_version, and \
+             none, remove {SETTING} and apply. Afterwards, change every password_version, and \
              check the data and the member list."
         );
         let problem = Problem::new(ProblemKind::Unprotected, text).at(ATTRIBUTE);

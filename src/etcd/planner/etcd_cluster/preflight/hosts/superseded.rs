@@ -220,9 +220,9 @@ mod tests {
         };
         let earlier = errors(&recovered(2), found(1));
         assert!(earlier.starts_with("A superseded cluster k8s is on 10.0.1.11, 10."), "{earlier}");
-        let command = "ssh 10.0.1.13 sudo env ETCD_NODE_AS_OF=7 /opt/etcd-node/current/etcd-node \
+        let command = "ssh 10.0.1.13 sudo /opt/etcd-node/current/etcd-node \
                        leave etcd_cluster/k8s";
-        assert!(earlier.ends_with(&format!("{command} {}", desired(3).id)), "{earlier}");
+        assert!(earlier.ends_with(&format!("{command} {} as-of 7", desired(3).id)), "{earlier}");
         assert!(errors(&recovered(2), found(3)).starts_with("A later recovery"));
         assert_eq!(errors(&recovered(2), found(2)), "");
     }
@@ -231,7 +231,7 @@ mod tests {
     fn a_recovery_without_an_incarnation_is_recognized_by_either_id() {
         let (mut found, without_state) =
             (observed(&desired(3)), recovered(1).with(|next| next.id = "b".into()));
-        assert!(errors(&without_state, found.clone()).ends_with(&desired(3).id));
+        assert!(errors(&without_state, found.clone()).contains(&desired(3).id));
         etcd_mut(&mut found, "2").cluster_id += 1;
         assert!(errors(&recovered(1), found).starts_with("Another cluster k8s is on 10.0.1.12:"));
     }

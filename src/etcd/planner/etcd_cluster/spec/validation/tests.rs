@@ -179,22 +179,14 @@ fn same_configuration_has_the_same_fingerprint() {
 }
 
 #[test]
-fn a_named_admission_refuses_what_its_alias_only_warns_of() {
-    let refused_at = |named: Option<&str>,
-                      verify_client_name: Option<bool>,
-                      admin_user: Option<&str>| {
-        let config = Config {
-            client_admission: named.into(),
-            verify_client_name: verify_client_name.into(),
-            admin_user: admin_user.into(),
-            http_gateway: true.into(),
-            ..config(3)
-        };
+fn admission_is_one_of_three_words() {
+    let refused_at = |named: &str| {
+        let config =
+            Config { client_admission: named.into(), admin_user: "root".into(), ..config(3) };
         validate(&config).into_iter().map(|diagnostic| diagnostic.path.dotted()).collect::<String>()
     };
-    assert_eq!(refused_at(Some("ca"), None, None), "");
-    assert_eq!(refused_at(None, Some(false), Some("root")), "");
-    assert_eq!(refused_at(Some("ca"), None, Some("root")), "client_admission");
-    assert_eq!(refused_at(Some("cluster"), Some(false), None), "verify_client_name");
-    assert_eq!(refused_at(Some("all"), None, None), "client_admission");
+    assert_eq!(
+        ["cluster", "ca", "password", "all"].map(refused_at),
+        ["", "", "", "client_admission"]
+    );
 }

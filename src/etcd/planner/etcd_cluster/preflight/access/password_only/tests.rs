@@ -74,7 +74,7 @@ fn errors(before: Option<&Desired>, desired: &Desired, facts: &Observed) -> Stri
 fn the_rest_of_the_configuration_must_keep_the_port_safe() {
     let summaries = |change: &dyn Fn(&mut Config)| {
         let mut config = fixture::config(3);
-        config.password_only_clients = true.into();
+        config.client_admission = "password".into();
         config.admin_user = "root".into();
         change(&mut config);
         let found = fixture::validate(&config).into_iter();
@@ -96,12 +96,12 @@ fn the_rest_of_the_configuration_must_keep_the_port_safe() {
     let plaintext = summaries(&|config| config.plaintext_client_port = 2378.into());
     assert!(plaintext.contains("plaintext_client_port"), "{plaintext}");
     expect![[r#"
-        password_only_clients requires authentication
-        password_only_clients requires authentication
-        password_only_clients requires etcd 3.5.33 or later
-        password_only_clients cannot be set together with auth-token
-        password_only_clients cannot be set together with enable-pprof = "true"
-        password_only_clients cannot be set together with log-level = "debug""#]]
+        client_admission = "password" requires authentication
+        client_admission = "password" requires authentication
+        client_admission = "password" requires etcd 3.5.33 or later
+        client_admission = "password" cannot be set together with auth-token
+        client_admission = "password" cannot be set together with enable-pprof = "true"
+        client_admission = "password" cannot be set together with log-level = "debug""#]]
     .assert_eq(&found.join("\n"));
 }
 

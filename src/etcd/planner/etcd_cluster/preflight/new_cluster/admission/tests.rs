@@ -324,7 +324,7 @@ fn reports_leftovers_of_a_deleted_cluster_with_the_cleanup_command() {
             panic!("{diagnostics:?}");
         };
         assert_eq!(diagnostic.summary, "Leftovers of a deleted cluster k8s are on 10.0.1.13");
-        let command = format!("etcd-node leave etcd_cluster/k8s {}", desired.id);
+        let command = format!("etcd-node leave etcd_cluster/k8s {} as-of 0", desired.id);
         assert!(diagnostic.detail().ends_with(&command), "{}", diagnostic.detail());
     }
     // Two of three members may be a live cluster.

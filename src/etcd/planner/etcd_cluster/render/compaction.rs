@@ -1,0 +1,105 @@
+//! The timer that compacts the history before it fills the quota. The helper's `compact` module
+//! describes what it does.
+
+use crate::{
+    etcd_cluster::change::Desired,
+    host::rendered_file::{RenderedFile, unit_path},
+    name::Name,
+    observation::facts::HostFacts,
+    pki::renewal::{TIMER_HELPER, sandbox},
+};
+
+/// The names of the timer and the service.
+pub fn units(cluster: &Name) -> [String; 2] {
+    ["timer", "service"].map(|kind| format!("compact-etcd-{cluster}.{kind}"))
+}
+
+/// The timer, unless the configuration keeps all history.
+pub(crate) fn timer(desired: &Desired) -> Option<String> {
+    let retention = desired.options.get("auto-compaction-retention");
+    let [timer, _] = units(&desired.name);
+    retention.contains(|digit| matches!(digit, '1'..='9')).then_some(timer)
+}
+
+pub(crate) fn files(desired: &Desired) -> Vec<RenderedFile> {
+    let Some(timer) = timer(desired) else { return Vec::new() };
+    let name = &desired.name;
+    let [_, service] = units(name);
+    let header = format!(
+        "# Written by terraform-provider-etcd.\n[Unit]\nDescription=Compact cluster {name} if it \
+         is close to its quota\n\n"
+    );
+    let schedule =
+        "[Timer]\nOnCalendar=minutely\nAccuracySec=1s\n\n[Install]\nWantedBy=timers.target\n";
+    let command = format!(
+        "[Service]\nType=oneshot\nExecStart={TIMER_HELPER} compact {name}\nTimeoutStartSec=1h\n{}",
+        sandbox("CAP_DAC_READ_SEARCH", "-/var/lib/etcd-node"),
+    );
+    vec![
+        RenderedFile::unit(&timer, format!("{header}{schedule}")),
+        RenderedFile::unit(&service, format!("{header}{command}")),
+    ]
+}
+
+/// Paths of the units that an earlier configuration may have left. The timer comes first, because
+/// removing its file stops it.
+pub(crate) fn unwanted(desired: &Desired) -> Vec<String> {
+    if timer(desired).is_some() {
+        return Vec::new();
+    }
+    let [timer, service] = units(&desired.name);
+    let link = format!("timers.target.wants/{timer}");
+    vec![unit_path(&timer), unit_path(&service), unit_path(&link)]
+}
+
+/// Whether the file at `path` is one of the units, and the host has never had it. That is not
+/// drift.
+pub(crate) fn is_new(desired: &Desired, host: &HostFacts, path: &str) -> bool {
+    units(&desired.name).iter().any(|unit| unit_path(unit) == path)
+        && !host.files.contains_key(path)
+        && !host.deleted.iter().any(|deleted| deleted == path)
+}
+
+/// Whether the facts say anything about the timer. Stored facts of an unreachable host may not.
+pub(crate) fn is_observed(desired: &Desired, host: &HostFacts) -> bool {
+    let [timer, _] = units(&desired.name);
+    host.units.contains_key(&timer)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        etcd_cluster::fixture::{desired, host_mut, observed, planned},
+        lifecycle::on_hosts::OnHostsExt as _,
+        observation::facts::UnitFact,
+    };
+
+    #[test]
+    fn a_cluster_without_the_timer_gets_it_without_drift_or_a_restart() {
+        let cluster = desired(3);
+        let mut facts = observed(&cluster);
+        let host = host_mut(&mut facts, "2");
+        let [timer, service] = units(&cluster.name);
+        host.files.retain(|path, _| ![unit_path(&timer), unit_path(&service)].contains(path));
+        host.units.insert(timer.clone(), UnitFact::default());
+        assert_eq!(cluster.drift(&facts), [""; 0]);
+        assert_eq!(
+            planned(&cluster, &facts),
+            "write configuration and units on node 2\nenable the unit and timers on node 2\n"
+        );
+        host_mut(&mut facts, "2").units.remove(&timer);
+        assert_eq!(planned(&cluster, &facts), "");
+    }
+
+    #[test]
+    fn a_cluster_that_keeps_all_history_has_no_timer() {
+        for (retention, has_timer) in [("0", false), ("0h", false), ("10m", true)] {
+            let cluster = desired(3).with(|next| {
+                next.options.set("auto-compaction-retention", format!("{retention:?}"));
+            });
+            assert_eq!(files(&cluster).is_empty(), !has_timer, "{retention}");
+            assert_eq!(unwanted(&cluster).is_empty(), has_timer, "{retention}");
+        }
+    }
+}
