@@ -207,6 +207,7 @@ mod tests {
             },
             cleans_bucket: false,
             cleans_new_bucket_since_s: None,
+            has_tiers_since_s: None,
             secrets_file: None,
             ca_directory: None,
             talos: None,

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use formats::backup::{
-    BackupName, Catalogue, Job, Listed, Secrets,
+    BackupName, Catalogue, Job, Listed, Retention, Secrets,
     delta::{self, expiry},
     expired, has_backup_before,
 };
@@ -124,7 +124,17 @@ pub(super) fn directory(root: &Root, job: &Job) -> Option<String> {
 }
 
 fn expired_paths(job: &Job, files: &[Listed]) -> Vec<String> {
-    expired(files, chain::owner(job), clock::now_ms() / 1000, &job.retention)
+    let now_s = clock::now_ms() / 1000;
+    let mut paths = expired(files, chain::owner(job), now_s, &job.retention);
+    paths.retain(|path| !predates_tiers(path, job.has_tiers_since_s, now_s));
+    paths
+}
+
+/// Whether a file belongs to a backup of an earlier schedule that had no tiers, and would keep it.
+fn predates_tiers(path: &str, since_s: Option<i64>, now_s: i64) -> bool {
+    let oldest_s = now_s - i64::from(Retention::DEFAULT_DAYS) * 86_400;
+    let taken_s = BackupName::parse(path).map(|(name, _)| name.taken_s);
+    taken_s.zip(since_s).is_some_and(|(taken_s, since_s)| (oldest_s..since_s).contains(&taken_s))
 }
 
 fn log_result(root: &Root, job: &Job, deleted: Result<Deleted, Error>) -> Option<String> {
@@ -140,4 +150,21 @@ fn log_result(root: &Root, job: &Job, deleted: Result<Deleted, Error>) -> Option
     deleted
         .err()
         .map(|error| format!("Expired backups were not deleted: {error}. {}", error.hint()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn default_tiers_do_not_thin_the_backups_of_an_earlier_schedule() {
+        let day_s = |day: i64| 1_790_000_000 + day * 86_400;
+        let is_kept = |day, since_s| {
+            let (cluster_id, schedule) = ("0123456789abcdef".to_owned(), "k8s".to_owned());
+            let name = BackupName { taken_s: day_s(day), cluster_id, schedule };
+            predates_tiers(&name.snapshot(), since_s, day_s(100))
+        };
+        assert_eq!([5, 20, 60].map(|day| is_kept(day, Some(day_s(50)))), [false, true, false]);
+        assert!(!is_kept(20, None));
+    }
 }

@@ -295,26 +295,12 @@ async fn attempt(
     // may lose its directory.
     let configured = job;
     let mut warnings = source.warnings();
-    let mut job = job.clone();
-    if occasion != Occasion::AfterRestore
-        && let Some(text) = stock::make_room(root, &job, size)
-    {
-        report::log(root, &job.name, &text);
-    }
-    if let Err(failed) = check_directory(root, &job, size) {
-        if bucket.is_none() {
-            return Err(failed);
-        }
-        warnings.push(local_copy_skipped_warning(&failed));
-        job.directory = None;
-    }
-    let job = &job;
     let claim_bucket = if is_forced { None } else { bucket.as_ref() };
     let turn = claim::turn(root, claim_bucket, &folder, job, clock::now_ms());
     let turn = match turn.await {
         Ok(turn) => turn,
         // The bucket is unavailable, but a local copy is better than none.
-        Err(error) if job.directory.is_some() => {
+        Err(error) if job.directory.is_some() && check_directory(root, job, size).is_ok() => {
             let failed = store_failure(error);
             let take = take(root, job, secrets, None, &folder, &source);
             let written = Box::pin(take).await.ok();
@@ -337,6 +323,20 @@ async fn attempt(
             warnings,
         });
     }
+    if occasion != Occasion::AfterRestore
+        && let Some(text) = Box::pin(stock::make_room(root, job, bucket.as_ref(), size)).await
+    {
+        report::log(root, &job.name, &text);
+    }
+    let mut job = job.clone();
+    if let Err(failed) = check_directory(root, &job, size) {
+        if bucket.is_none() {
+            return Err(failed);
+        }
+        warnings.push(local_copy_skipped_warning(&failed));
+        job.directory = None;
+    }
+    let job = &job;
     let started = Instant::now();
     let take = Bucket::with_md5_fallback(bucket.as_ref(), || {
         take(root, job, secrets, bucket.as_ref(), &folder, &source)

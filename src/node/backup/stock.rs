@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use formats::backup::{Catalogue, Job, to_make_room};
+use formats::backup::{BackupName, Catalogue, Job, to_make_room};
 use store::Bucket;
 
 use super::{
@@ -55,13 +55,23 @@ fn required_bytes(size: u64) -> u64 {
 
 /// Deletes the schedule's oldest local backups, if that lets a copy of `size` bytes fit. A new
 /// backup is worth more than an old one. Returns what to log.
-pub(super) fn make_room(root: &Root, job: &Job, size: u64) -> Option<String> {
+pub(super) async fn make_room(
+    root: &Root,
+    job: &Job,
+    bucket: Option<&Bucket>,
+    size: u64,
+) -> Option<String> {
     let (path, directory) = (job.directory.as_ref()?, directory(root, job)?);
     let missing = required_bytes(size).saturating_sub(disk_space::free_bytes(&root.at(path)));
     if missing == 0 || check_mounted(root, path).is_err() {
         return None;
     }
-    let files = directory.list().unwrap_or_default();
+    let mut files = directory.list().ok()?;
+    // The results of restore tests are only in the bucket.
+    if let Some(bucket) = bucket {
+        let in_bucket = bucket.list(&job.folder()).await.ok()?.into_iter();
+        files.extend(in_bucket.filter(|file| BackupName::parse(&file.path).is_none()));
+    }
     let names = to_make_room(&files, chain::owner(job), job.retention.keep_last, missing)?;
     let paths = names.iter().flat_map(|name| [name.manifest(), name.snapshot()]);
     Some(match directory.delete(&paths.collect::<Vec<_>>()) {

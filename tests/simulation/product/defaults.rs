@@ -153,11 +153,10 @@ fn an_unset_attribute_behaves_like_its_default() {
                 skipped.extend(
                     all.extract_if(.., is_absent).map(|(path, _)| format!("{address}.{}", path[0])),
                 );
-                // A refused destroy would hide the effects of the others, and `client_admission`
-                // conflicts with the attributes that it replaces.
-                let [protection, admission] = ["deletion_protection", "client_admission"]
-                    .map(|name| all.extract_if(.., |(path, _)| path == &[name]).collect());
-                for group in [all, protection, admission].iter().filter(|group| !group.is_empty()) {
+                // A refused destroy would hide the effects of the others.
+                let protection: Vec<_> =
+                    all.extract_if(.., |(path, _)| path == &["deletion_protection"]).collect();
+                for group in [all, protection].iter().filter(|group| !group.is_empty()) {
                     let (mut unset, mut written) = (created.clone(), created.clone());
                     for (path, default) in group {
                         unset.set(address, path, &Json::Null);

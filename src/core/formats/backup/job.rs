@@ -52,6 +52,10 @@ pub struct Job {
     /// in Unix seconds. An earlier helper ignores it, and deletes nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cleans_new_bucket_since_s: Option<i64>,
+    /// Backups from before this time are kept for at least [`Retention::DEFAULT_DAYS`], because no
+    /// user has asked for the shorter `retention`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub has_tiers_since_s: Option<i64>,
     /// The path of the [`Secrets`](super::Secrets) file, if there are any secrets.
     pub secrets_file: Option<String>,
     /// Changes whenever the secrets change.
@@ -272,6 +276,9 @@ pub struct Retention {
 }
 
 impl Retention {
+    /// The `days` of a cluster without default tiers.
+    pub const DEFAULT_DAYS: u32 = 90;
+
     /// How many backups are kept in the steady state, if one is taken every `interval_s` seconds.
     pub fn count(&self, interval_s: u64) -> u64 {
         let recent = u64::from(self.days) * 86_400 / interval_s.max(1);

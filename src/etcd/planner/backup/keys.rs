@@ -24,7 +24,7 @@ pub struct Keys {
     #[tf(optional)]
     pub kms_region: Attr<String>,
     /// Compression to apply before encryption: `zstd` or `none`. A restore detects the compression
-    /// by itself. Default: `zstd` in a new schedule of a cluster, otherwise `none`.
+    /// by itself. Default: `none`.
     #[tf(optional)]
     pub compression: Attr<String>,
 }

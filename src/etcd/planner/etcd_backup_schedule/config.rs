@@ -3,7 +3,7 @@
 use model::{Attr, Block, Diagnostics, Model};
 
 use crate::{
-    backup::{AccessKey, KmsDecryptKey, Storage, TalosConfig, describe_kms_credentials},
+    backup::{AccessKey, Keys, KmsDecryptKey, Storage, TalosConfig, describe_kms_credentials},
     config::{
         cluster_handle::ClusterHandle,
         common::{Common, Descriptions},
@@ -48,7 +48,7 @@ pub struct Config {
     /// Whether the timers run. Set it to `false` to pause backups. Default: `true`.
     #[tf(optional)]
     pub enabled: Attr<bool>,
-    #[tf(flatten = Storage::on_hosts())]
+    #[tf(flatten = storage())]
     pub storage: Storage,
     /// Directory in which each host stores the backups that it takes, in addition to `s3` or
     /// instead of it. Its parent directories must be writable only by root. Backups that are stored
@@ -87,9 +87,10 @@ pub struct DefaultsAttribute {
     pub compresses: Attr<bool>,
     /// Whether `directory` keeps tiers if neither `retention.days` nor `retention.node` is set.
     pub keeps_tiers: Attr<bool>,
-    /// When the schedule was created, in Unix seconds, if its first node prunes the bucket while
-    /// `retention.node` is unset.
-    pub prunes_bucket_since: Attr<i64>,
+    /// Whether the first node prunes the bucket if `retention.node` is unset.
+    pub prunes_bucket: Attr<bool>,
+    /// When the schedule was created, in Unix seconds. These defaults delete no earlier backup.
+    pub created_at: Attr<i64>,
 }
 
 /// Controls when old backups are deleted. A backup is deleted only if no rule keeps it. Backups of
@@ -216,6 +217,15 @@ pub struct ProxyConfig {
     /// instance metadata service is always reached directly.
     #[tf(optional, write_only)]
     pub no_proxy: Attr<String>,
+}
+
+fn storage() -> Block {
+    Storage::on_hosts().describe(
+        Keys::COMPRESSION,
+        "Compression to apply before encryption: `zstd` or `none`. A restore detects the \
+         compression by itself. Default: `zstd` if a cluster's schedule was created with \
+         `defaults`, otherwise `none`.",
+    )
 }
 
 fn common() -> Block {

@@ -20,7 +20,8 @@ pub(super) const TIERS: Tiers = Tiers { hourly: 0, daily: 30, weekly: 8, monthly
 pub struct Defaults {
     pub compresses: bool,
     pub keeps_tiers: bool,
-    pub prunes_bucket_since_s: Option<i64>,
+    pub prunes_bucket: bool,
+    pub created_s: i64,
 }
 
 impl Config {
@@ -39,7 +40,8 @@ impl Config {
         let defaults = DefaultsAttribute {
             compresses: is_database.into(),
             keeps_tiers: keeps_tiers.into(),
-            prunes_bucket_since: (prunes_bucket && rules.node.is_null()).then_some(now_s).into(),
+            prunes_bucket: (prunes_bucket && rules.node.is_null()).into(),
+            created_at: now_s.into(),
         };
         Self { defaults: defaults.into(), ..self.clone() }
     }
@@ -49,12 +51,14 @@ impl Config {
         if self.defaults.is_null() && defaults == Defaults::default() {
             return;
         }
-        let prunes_bucket_since = match defaults.prunes_bucket_since_s {
-            Some(_) if self.common.id.known().is_none() => Attr::unknown(),
-            since_s => since_s.into(),
+        let is_created = self.common.id.known().is_some();
+        let attribute = DefaultsAttribute {
+            compresses: defaults.compresses.into(),
+            keeps_tiers: defaults.keeps_tiers.into(),
+            prunes_bucket: defaults.prunes_bucket.into(),
+            created_at: if is_created { defaults.created_s.into() } else { Attr::unknown() },
         };
-        let (compresses, keeps_tiers) = (defaults.compresses.into(), defaults.keeps_tiers.into());
-        self.defaults = DefaultsAttribute { compresses, keeps_tiers, prunes_bucket_since }.into();
+        self.defaults = attribute.into();
     }
 
     pub(super) fn chosen_defaults(&self) -> Defaults {
@@ -62,13 +66,20 @@ impl Config {
         Defaults {
             compresses: chosen.compresses.is_true(),
             keeps_tiers: chosen.keeps_tiers.is_true(),
-            prunes_bucket_since_s: chosen.prunes_bucket_since.cloned(),
+            prunes_bucket: chosen.prunes_bucket.is_true(),
+            created_s: chosen.created_at.or_default(),
         }
+    }
+
+    /// Whether the directory has the default tiers.
+    pub(super) fn has_default_tiers(&self) -> bool {
+        let has_days = !self.retention.or_default().days.is_null();
+        self.chosen_defaults().keeps_tiers && !has_days && !self.prunes_bucket()
     }
 
     /// Whether any host deletes backups from the bucket.
     pub fn prunes_bucket(&self) -> bool {
-        let is_chosen = self.chosen_defaults().prunes_bucket_since_s.is_some();
+        let is_chosen = self.chosen_defaults().prunes_bucket;
         !self.retention.or_default().node.is_null() || (is_chosen && !self.retention.is_null())
     }
 }
@@ -96,7 +107,7 @@ mod tests {
         let new = read_valid(&config.with_defaults(5));
         assert_eq!(new.compression, Compression::Zstd);
         assert_eq!((new.retention.days, new.retention.tiers), (7, TIERS));
-        assert_eq!(new.retention_node, None);
+        assert_eq!((&new.retention_node, new.tiers_only_since_s), (&None, Some(5)));
         let old = read_valid(&existing(&config));
         assert_eq!((old.compression, old.retention.days), (Compression::None, 90));
         assert!(old.retention.tiers.is_empty());

@@ -122,6 +122,8 @@ pub struct Desired {
     pub retention_node: Option<NodeKey>,
     /// Set if that node was not configured: when the schedule was created, in Unix seconds.
     pub prunes_only_since_s: Option<i64>,
+    /// Likewise, if the tiers were not configured.
+    pub tiers_only_since_s: Option<i64>,
     pub defaults: Defaults,
     /// An attribute that is set, but has no effect because `retention.node` is not.
     pub ineffective_setting: Option<String>,
@@ -154,7 +156,7 @@ impl Desired {
         // certificates are valid.
         let (default_schedule, days) = match &cluster.ca_directory {
             Some(_) => ("5m", 365),
-            None => ("30m", 90),
+            None => ("30m", i64::from(Retention::DEFAULT_DAYS)),
         };
         let calendar = schedule::read(config.schedule.as_deref().unwrap_or(default_schedule));
         let destination = read_destination(config, diagnostics);
@@ -204,7 +206,8 @@ impl Desired {
             retention: retention?,
             ineffective_setting: retention::ineffective(config),
             retention_node,
-            prunes_only_since_s: defaults.prunes_bucket_since_s.filter(|_| chooses_node),
+            prunes_only_since_s: chooses_node.then_some(defaults.created_s),
+            tiers_only_since_s: config.has_default_tiers().then_some(defaults.created_s),
             defaults,
             rehearsal,
             deltas,
@@ -257,7 +260,7 @@ fn read_retention(
 ) -> Option<Retention> {
     let rules = config.retention.or_default();
     let is_enforced = config.prunes_bucket() || !config.directory.is_null();
-    if config.chosen_defaults().keeps_tiers && rules.days.is_null() && !config.prunes_bucket() {
+    if config.has_default_tiers() {
         let retention = retention::read(&rules, defaults::TIER_DAYS, is_enforced, diagnostics);
         return retention.map(|retention| Retention { tiers: defaults::TIERS, ..retention });
     }

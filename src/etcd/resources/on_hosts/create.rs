@@ -225,9 +225,10 @@ async fn create_locked<K: ResourceType>(
             outcome
         }
         Err(error) => {
-            let is_cancelled = matches!(error, Error::Cancelled(_));
+            // A first backup on a slow link continues, and the next apply finds it.
+            let is_running = matches!(error, Error::Cancelled(_) | Error::Deadline { .. });
             // Another apply that took over the locks resumes the same creation.
-            let may_roll_back = rolls_back && !is_cancelled && locked.keep().await.is_ok();
+            let may_roll_back = rolls_back && !is_running && locked.keep().await.is_ok();
             let next =
                 if may_roll_back && roll_back(target, &desired, change.planned.common()).await {
                     format!(
