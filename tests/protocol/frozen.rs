@@ -45,6 +45,9 @@ async fn keeps_its_version(plugin: &Plugin, fixture: &Path) -> Outcome {
     Ok(())
 }
 
+/// The steps that install the timer that compacts. They restart nothing.
+const TIMER: [&str; 2] = ["write configuration and units on", "enable the unit and timers on"];
+
 async fn check(plugin: &Plugin, fixture: &Path) -> Outcome {
     let reported: serde_json::Value = serde_json::from_str(&fs::read_to_string(fixture)?)?;
     let name = reported["type"].as_str().ok_or("a type")?;
@@ -53,12 +56,13 @@ async fn check(plugin: &Plugin, fixture: &Path) -> Outcome {
     let config = configuration(&lifecycle);
     let mut planned = lifecycle.plan(&config).await?.state;
     let is_old = fixture.to_string_lossy().ends_with("-v0.json");
-    if is_old && planned != lifecycle.stored.state {
+    if planned != lifecycle.stored.state {
         let steps = planned.get("change_plan").as_list().unwrap_or_default();
         let is_repair = |step: &Value| {
             let text = step.as_str().unwrap_or_default();
             let mut repairs = REPAIRS.iter().filter(|(of, _)| *of == name);
-            repairs.any(|(_, repair)| text.contains(repair))
+            let installs_timer = name == "etcd_cluster" && TIMER.iter().any(|s| text.contains(s));
+            installs_timer || (is_old && repairs.any(|(_, repair)| text.contains(repair)))
         };
         assert!(steps.iter().all(is_repair), "{name} v{version}: {steps:?}");
         for reported in ["change_plan", "status", "generation"] {

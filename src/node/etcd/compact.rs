@@ -48,6 +48,12 @@ const URGENT_PERCENT: i64 = 90;
 /// Above this, etcd would raise the alarm again at once.
 const FULL_PERCENT: i64 = 95;
 
+/// What a defragmentation must reclaim of a file that is not full.
+const MIN_GAIN_PERCENT: i64 = 5;
+/// The growth since the last compaction that justifies another one. Otherwise, live keys above the
+/// goal would cost half of the history every minute, although it fits.
+const MIN_GROWTH_PERCENT: i64 = 2;
+
 /// Each round discards at least this part of the history, since revisions differ in size.
 const MIN_STEP_DIVISOR: i64 = 8;
 const MAX_ROUNDS: u32 = 12;
@@ -72,8 +78,10 @@ pub(crate) async fn run(cluster: &str) -> Result<String, String> {
     let member = Member::find(root, &cluster).map_err(|failed| failed.with_hint())?;
     let fact = member.observe(root, &member.query.endpoint).await;
     let has_alarm = observe::has_alarm(&fact, &Alarm::NoSpace);
-    let is_due = fact.leader_id == fact.member_id
-        && member.percent(fact.database_size_in_use_bytes) >= START_PERCENT;
+    let used_percent = member.percent(fact.database_size_in_use_bytes);
+    let is_due = fact.database_size_in_use_bytes > 0
+        && is_due(used_percent, member.floor_percent(root, used_percent))
+        && fact.leader_id == fact.member_id;
     let is_healthy =
         observe::health(&fact).is_healthy() && !observe::has_alarm(&fact, &Alarm::Corrupt);
     if !is_healthy || !(has_alarm || is_due) {
@@ -87,6 +95,10 @@ pub(crate) async fn run(cluster: &str) -> Result<String, String> {
     let line = audit_log::Line { operator: "timer", call: "compact", owner, subject, outcome };
     audit_log::add(root, &line);
     result.map(|outcome| outcome + "\n")
+}
+
+fn is_due(used_percent: i64, floor_percent: Option<i64>) -> bool {
+    used_percent >= START_PERCENT.max(floor_percent.unwrap_or(0) + MIN_GROWTH_PERCENT)
 }
 
 impl Member {
@@ -133,7 +145,7 @@ impl Member {
         let query = EtcdQuery { timeout_ms: TIMEOUT_MS, ..self.query.clone() };
         let (mut client, failed) = connect(root, Some(&query)).await?;
         let saved = backup::saved_revision(root, &self.cluster);
-        let compacted = Box::pin(self.compact(&mut client, saved)).await.map_err(&failed)?;
+        let compacted = Box::pin(self.compact(root, &mut client, saved)).await.map_err(&failed)?;
         if !has_alarm {
             return Ok(compacted);
         }
@@ -142,8 +154,7 @@ impl Member {
         if self.percent(used) >= FULL_PERCENT {
             return Ok(format!("{compacted}; live keys fill the quota"));
         }
-        if self.percent(own.database_size_bytes) >= START_PERCENT && own.database_size_bytes > used
-        {
+        if self.needs_defragmentation(&own) {
             self.check_disk(root, used)?;
             Box::pin(self.wait_for_turn(root, &own)).await;
             client.defragment().await.map_err(&failed)?;
@@ -159,6 +170,7 @@ impl Member {
     /// `saved` is the last revision that every schedule with deltas has saved.
     async fn compact(
         &self,
+        root: &Root,
         client: &mut Client,
         saved: Option<i64>,
     ) -> Result<String, etcd_client::Error> {
@@ -174,6 +186,7 @@ impl Member {
             round += 1;
             let history = History { oldest, current, kept_from };
             let Some(target) = history.next_target(used_percent, round) else {
+                self.set_floor(root, used_percent);
                 return Ok(format!(
                     "the history starts at revision {oldest}, and {used_percent} % of the quota is \
                      in use"
@@ -188,6 +201,29 @@ impl Member {
                 }
             }
         }
+    }
+
+    fn needs_defragmentation(&self, fact: &EtcdFact) -> bool {
+        let (size, used) = (fact.database_size_bytes, fact.database_size_in_use_bytes);
+        self.percent(size) >= FULL_PERCENT || self.percent(size - used) >= MIN_GAIN_PERCENT
+    }
+
+    /// The share of the quota that was in use after the last compaction, or the lowest one since.
+    fn floor_percent(&self, root: &Root, used_percent: i64) -> Option<i64> {
+        let floor = bounded::text(&self.floor_file(root))?.parse::<i64>().ok()?;
+        if used_percent < floor {
+            self.set_floor(root, used_percent);
+        }
+        Some(floor.min(used_percent))
+    }
+
+    /// If this fails, the next run compacts again.
+    fn set_floor(&self, root: &Root, used_percent: i64) {
+        let _ = std::fs::write(self.floor_file(root), used_percent.to_string());
+    }
+
+    fn floor_file(&self, root: &Root) -> std::path::PathBuf {
+        root.at(&format!("/run/etcd-node/compacted-{}", self.cluster))
     }
 
     /// A defragmentation writes a copy of what is in use, and etcd exits if that fails.
@@ -205,10 +241,8 @@ impl Member {
         let started = Instant::now();
         loop {
             let earlier = self.observe_members(root, own, own.member_id).await;
-            let is_done = |fact: &EtcdFact| {
-                fact.database_size_bytes > 0
-                    && self.percent(fact.database_size_bytes) < FULL_PERCENT
-            };
+            let is_done =
+                |fact: &EtcdFact| fact.database_size_bytes > 0 && !self.needs_defragmentation(fact);
             let limit = TURN * u32::try_from(earlier.len()).unwrap_or_default();
             if earlier.iter().all(is_done) || started.elapsed() >= limit {
                 return;
@@ -284,6 +318,12 @@ mod tests {
         assert_eq!(compacted(0, 50, 501), 1);
         assert!((200..300).contains(&compacted(0, 72, 501)));
         assert!((400..=501).contains(&compacted(36, 36, 501)));
+    }
+
+    #[test]
+    fn live_keys_above_the_goal_cost_no_history_until_more_is_written() {
+        assert!(is_due(72, None) && is_due(70, Some(55)) && is_due(74, Some(72)));
+        assert!(!is_due(69, None) && !is_due(73, Some(72)) && !is_due(92, Some(92)));
     }
 
     #[test]

@@ -55,6 +55,10 @@ fn is_preserved(found: &Json, frozen: &Json) -> bool {
     }
 }
 
+/// The deleted attributes, each with the value that becomes a `client_admission`.
+const MIGRATED: [(&str, bool, &str); 2] =
+    [("password_only_clients", true, "password"), ("verify_client_name", false, "ca")];
+
 /// Has the provider upgrade a fixture, and asserts that no attribute is lost.
 pub async fn load(plugin: &Plugin, fixture: &Json) -> Result<Lifecycle, Failure> {
     let name = fixture["type"].as_str().ok_or("the fixture has no type")?;
@@ -66,6 +70,10 @@ pub async fn load(plugin: &Plugin, fixture: &Json) -> Result<Lifecycle, Failure>
     let upgraded = lifecycle.state_file();
     let attributes = fixture["attributes"].as_object();
     for (attribute, frozen) in attributes.ok_or("the fixture has no attributes")? {
+        if let Some((_, set, admission)) = MIGRATED.iter().find(|(name, ..)| name == attribute) {
+            assert!(frozen != set || upgraded["client_admission"] == *admission, "{attribute}");
+            continue;
+        }
         let found = upgraded.get(attribute);
         assert!(
             found.is_some_and(|found| is_preserved(found, frozen)),

@@ -41,7 +41,7 @@ pub(super) fn written(
     let unit = host.units.get(&names::unit(&desired.name, key));
     for file in layout.files(Part::MemberFiles) {
         if compaction::is_new(desired, host, &file.path) {
-            found.extend(compaction::is_observed(desired, host).then(|| requested(Remedy::Write)));
+            found.push(requested(Remedy::Write));
             continue;
         }
         let Some(fact) = host.files.get(&file.path) else {

@@ -8,7 +8,6 @@ use crate::{
         findings::{Finding, Remedy, drifted, requested},
         names,
         render::{
-            compaction,
             install::{idle_timers, units},
             layout::Part,
         },
@@ -18,7 +17,6 @@ use crate::{
         },
     },
     host::layout::Layout,
-    host::rendered_file::unit_path,
     name::NodeKey,
     observation::facts::HostFacts,
     release::{archive::Project, binaries::archive_mismatch, version},
@@ -95,10 +93,6 @@ pub(super) fn enabled(
     }
     let desired_units = units(desired, key);
     for (name, _) in &desired_units {
-        if compaction::is_new(desired, host, &unit_path(name)) {
-            found.extend(compaction::is_observed(desired, host).then(|| requested(Remedy::Enable)));
-            continue;
-        }
         let Some(fact) = host.units.get(name) else {
             found.push(requested(Remedy::Enable));
             continue;

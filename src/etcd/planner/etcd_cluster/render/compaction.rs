@@ -60,19 +60,12 @@ pub(crate) fn is_new(desired: &Desired, host: &HostFacts, path: &str) -> bool {
         && !host.deleted.iter().any(|deleted| deleted == path)
 }
 
-/// Whether the facts say anything about the timer. Stored facts of an unreachable host may not.
-pub(crate) fn is_observed(desired: &Desired, host: &HostFacts) -> bool {
-    let [timer, _] = units(&desired.name);
-    host.units.contains_key(&timer)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::{
         etcd_cluster::fixture::{desired, host_mut, observed, planned},
         lifecycle::on_hosts::OnHostsExt as _,
-        observation::facts::UnitFact,
     };
 
     #[test]
@@ -82,14 +75,12 @@ mod tests {
         let host = host_mut(&mut facts, "2");
         let [timer, service] = units(&cluster.name);
         host.files.retain(|path, _| ![unit_path(&timer), unit_path(&service)].contains(path));
-        host.units.insert(timer.clone(), UnitFact::default());
+        host.units.remove(&timer);
         assert_eq!(cluster.drift(&facts), [""; 0]);
         assert_eq!(
             planned(&cluster, &facts),
             "write configuration and units on node 2\nenable the unit and timers on node 2\n"
         );
-        host_mut(&mut facts, "2").units.remove(&timer);
-        assert_eq!(planned(&cluster, &facts), "");
     }
 
     #[test]
