@@ -49,9 +49,8 @@ impl OnHosts for Desired {
     const DEPARTURE_NOTE: &'static str =
         "; erase its keys there once another node has signed with them";
 
-    fn erases_on_leaving(leaving: &[Option<&HostFacts>], remaining: &Observed) -> Option<bool> {
-        let is_redundant = |host: &HostFacts| copies::is_redundant(host, remaining);
-        Some(leaving.iter().all(|host| host.is_some_and(is_redundant)))
+    fn erases_on_leaving(leaving: Option<&HostFacts>, remaining: &Observed) -> Option<bool> {
+        Some(leaving.is_some_and(|host| copies::is_redundant(host, remaining)))
     }
 
     fn name(&self) -> &Name {

@@ -83,9 +83,9 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         self
     }
 
-    /// Whether the data on the `leaving` hosts is erased or moved aside, if that does not follow
+    /// Whether the data on a `leaving` host is erased or moved aside, if that does not follow
     /// `delete_data`. `remaining` has just been observed.
-    fn erases_on_leaving(_leaving: &[Option<&HostFacts>], _remaining: &Observed) -> Option<bool> {
+    fn erases_on_leaving(_leaving: Option<&HostFacts>, _remaining: &Observed) -> Option<bool> {
         None
     }
 

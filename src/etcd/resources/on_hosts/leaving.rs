@@ -79,9 +79,15 @@ pub(super) async fn leave<K: ResourceType>(
     desired: &K::Desired,
     remaining: &Observed,
 ) -> Diagnostics {
-    let mut diagnostics = try_leave::<K>(leaving::<K>(context, change, desired), change, remaining)
-        .await
-        .unwrap_or_else(|found| found);
+    let known = Observed::stored(&change.private);
+    let mut diagnostics = Diagnostics::new();
+    for erases in [None, Some(true), Some(false)] {
+        let is_alike =
+            |key: &NodeKey| K::Desired::erases_on_leaving(known.host(key), remaining) == erases;
+        let hosts = leaving_among::<K>(context, change, desired, is_alike);
+        diagnostics
+            .extend(try_leave::<K>(hosts, change, erases).await.unwrap_or_else(|found| found));
+    }
     for diagnostic in diagnostics.0.iter_mut().filter(|diagnostic| diagnostic.is_error()) {
         explain_failure(diagnostic, desired, AsOf(now_ms()));
     }
@@ -91,16 +97,14 @@ pub(super) async fn leave<K: ResourceType>(
 async fn try_leave<K: ResourceType>(
     leaving: Leaving<K::Desired>,
     change: &Change<K::Config>,
-    remaining: &Observed,
+    erases: Option<bool>,
 ) -> Result<Diagnostics, Diagnostics> {
     let Some(target) = leaving? else { return Ok(Diagnostics::new()) };
     let mut state = change.planned.clone();
     if K::Desired::LEAVES_DEAD_HOSTS {
         state.common_mut().forget_unreachable = true.into();
     }
-    let known = Observed::stored(&change.private);
-    let hosts: Vec<_> = target.hosts.keys().map(|key| known.host(key)).collect();
-    if let Some(erases) = K::Desired::erases_on_leaving(&hosts, remaining) {
+    if let Some(erases) = erases {
         state.common_mut().delete_data = erases.into();
     }
     remove_from_hosts::<K>(&target, &state, Diagnostics::new()).await
@@ -114,9 +118,18 @@ pub(super) fn leaving<K: ResourceType>(
     change: &Change<K::Config>,
     desired: &K::Desired,
 ) -> Leaving<K::Desired> {
+    leaving_among::<K>(context, change, desired, |_| true)
+}
+
+fn leaving_among<K: ResourceType>(
+    context: &Arc<Context>,
+    change: &Change<K::Config>,
+    desired: &K::Desired,
+    is_selected: impl Fn(&NodeKey) -> bool,
+) -> Leaving<K::Desired> {
     let mut before = K::read(&change.prior, &context.archives, &mut Diagnostics::new());
     let leaving = before.desired.as_ref().map(|before| before.leaving(desired));
-    let leaving = leaving.unwrap_or_default();
+    let leaving: Vec<_> = leaving.into_iter().flatten().filter(is_selected).collect();
     if leaving.is_empty() {
         return Ok(None);
     }
