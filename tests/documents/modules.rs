@@ -65,7 +65,9 @@ impl Module {
 
     fn variables(&self) -> impl Iterator<Item = &str> {
         let lines = self.text.lines();
-        lines.filter_map(|line| line.strip_prefix("variable ")?.split('"').nth(1))
+        lines
+            .filter_map(|line| line.strip_prefix("variable ")?.split('"').nth(1))
+            .filter(|name| !self.variable(name).contains("\"Removed: "))
     }
 
     /// The expressions of a resource, by the path of their argument.

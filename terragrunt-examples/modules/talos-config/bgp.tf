@@ -32,10 +32,13 @@ locals {
 
   node_networks = local.uses_loopbacks ? [module.plan.network.loopbacks] : slice([module.plan.network.public_ipv6, module.plan.network.public_ipv4], local.first_family, 2)
 
+  # A direct caller may run unnumbered BGP on a network that the SDN does not manage.
+  has_own_mesh = local.peering == "unnumbered" && var.settings == null && local.network.ipv6
+
   or_disable = local.uses_loopbacks ? "" : ", or set bgp = false"
   address_refusal = try(compact([
     local.uses_loopbacks && !local.has_bgp && local.had_bgp ? "The etcd members of this cluster reach each other only through BGP, so it cannot be disabled. Remove bgp = false." : "",
-    local.has_bgp && !local.has_mesh ? "This cluster runs BGP, which needs the mesh network and IPv6. Set network.use_sdn and network.ipv6 to true${local.or_disable}." : "",
+    local.has_bgp && !local.has_mesh && !local.has_own_mesh ? "This cluster runs BGP, which needs the mesh network and IPv6. Set network.use_sdn and network.ipv6 to true${local.or_disable}." : "",
     local.has_bgp && local.cluster.installer_has_frr == false ? "This cluster runs BGP, but the shared installer has no FRR. Use mode imager, pin an installer with FRR in artifact_overrides${local.or_disable}." : "",
   ])[0], null)
 

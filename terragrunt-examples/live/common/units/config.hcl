@@ -71,6 +71,9 @@ dependency "images" {
 }
 
 inputs = {
+  # The hook of the same name overrides this, or fails the run.
+  previous_outputs = {}
+
   bgp_gateway = lookup(local.index.proxmox, "bgp_gateway", {})
   artifacts = {
     registry = dependency.registry.outputs

@@ -60,3 +60,11 @@ run "requires_nodes" {
   }
   expect_failures = [var.nodes]
 }
+
+run "refuses_a_removed_variable" {
+  command = plan
+  variables {
+    verify_client_name = false
+  }
+  expect_failures = [var.verify_client_name]
+}
