@@ -74,7 +74,8 @@ impl EtcdOption {
         if let Some(initial) = initial(self.name) {
             return format!(
                 "{} Default: {initial} for a new cluster, which then keeps its value. One that \
-                 adopts or joins members gets {}.",
+                 adopts or joins members gets {}. If only one of the interval and the timeout is \
+                 set, and etcd would reject the pair, the other one follows at a ratio of 1 to 10.",
                 self.about,
                 self.default.unwrap_or_default()
             );

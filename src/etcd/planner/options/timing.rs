@@ -14,6 +14,9 @@ use super::{
 
 const MAX_ELECTION_MS: u64 = 50_000;
 
+/// An omitted heartbeat interval follows no lower, so that a timeout in seconds is refused.
+const MIN_FOLLOWING_HEARTBEAT_MS: u64 = 20;
+
 /// etcd does not start with fewer heartbeats in an election timeout.
 pub(super) const MIN_HEARTBEATS: u64 = 5;
 const RECOMMENDED_HEARTBEATS: u64 = 10;
@@ -40,7 +43,10 @@ impl OptionAttributes {
             return;
         }
         let (name, ms) = match omitted {
-            [true, _] => (heartbeat, (self.ms(ELECTION) / RECOMMENDED_HEARTBEATS).max(1)),
+            [true, _] => {
+                let ms = self.ms(ELECTION) / RECOMMENDED_HEARTBEATS;
+                (heartbeat, ms.max(MIN_FOLLOWING_HEARTBEAT_MS))
+            }
             [false, true] => (election, self.recommended_election_ms()),
             [false, false] => return,
         };
@@ -92,6 +98,7 @@ mod tests {
         assert_eq!(planned(None, [250, 0]), [250, 2500]);
         assert_eq!(planned(None, [10_000, 0]), [10_000, 50_000]);
         assert_eq!(planned(None, [0, 400]), [40, 400]);
+        assert_eq!(planned(Some([100, 1000]), [0, 5]), [20, 5]);
         assert_eq!(planned(Some([100, 1000]), [300, 0]), [300, 3000]);
         assert_eq!(planned(Some([0, 0]), [0, 1000]), [100, 1000]);
         assert_eq!(planned(None, [300, 1000]), [300, 1000]);
