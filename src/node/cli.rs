@@ -85,6 +85,9 @@ enum Command {
     Defragment {
         /// The member's configuration file, such as /etc/etcd/etcd-k8s-1-conf.yaml
         configuration: String,
+        /// Defragment even if little space can be reclaimed
+        #[arg(long)]
+        force: bool,
     },
     /// For systemd: transfer leadership, and stop the member within seconds
     Stop { configuration: String },
@@ -207,7 +210,9 @@ async fn run(command: Command) -> Result<String, String> {
         Command::Rehearse { name } => Box::pin(backup::rehearse(&name)).await,
         Command::Stop { configuration } => Box::pin(stop::run(&configuration)).await,
         Command::Compact { cluster } => Box::pin(compact::run(&cluster)).await,
-        Command::Defragment { configuration } => Box::pin(defragment::run(&configuration)).await,
+        Command::Defragment { configuration, force } => {
+            Box::pin(defragment::run(&configuration, force)).await
+        }
         Command::Renew { certificate, key, issuer, force } => {
             renew::run(&certificate, &key, &issuer, force).await
         }
@@ -290,7 +295,7 @@ mod tests {
             ("issue --cluster a --ca b", Command::Issue { cluster: a(), ca: b() }),
             ("backup a", Command::Backup(Schedule { name: a(), now: false })),
             ("delta a --now", Command::Delta(Schedule { name: a(), now: true })),
-            ("defragment a", Command::Defragment { configuration: a() }),
+            ("defragment a", Command::Defragment { configuration: a(), force: false }),
             ("stop a", Command::Stop { configuration: a() }),
             ("rehearse help", Command::Rehearse { name: "help".to_owned() }),
             ("leave a b", Command::Leave { resources: vec![a(), b()], forgotten: false }),

@@ -22,12 +22,12 @@ const MIN_FREE_BYTES: i64 = 64 << 20;
 /// A large database takes minutes to defragment.
 const TIMEOUT_MS: u32 = 10 * 60 * 1000;
 
-/// Defragments the member with the configuration file `configuration`, if needed. A postponement is
-/// not an error.
-pub(crate) async fn run(configuration: &str) -> Result<String, String> {
+/// Defragments the member with the configuration file `configuration`, if needed or forced. A
+/// postponement is not an error.
+pub(crate) async fn run(configuration: &str, force: bool) -> Result<String, String> {
     let root = Root::host();
     let placed = local::read(&root, configuration)?;
-    let result = attempt(&root, &placed).await;
+    let result = attempt(&root, &placed, force).await;
     let (Ok(summary) | Err(summary)) = &result;
     audit_log::add(
         &root,
@@ -42,10 +42,10 @@ pub(crate) async fn run(configuration: &str) -> Result<String, String> {
     result.map(|summary| summary + "\n")
 }
 
-async fn attempt(root: &Root, placed: &LocalConnection) -> Result<String, String> {
+async fn attempt(root: &Root, placed: &LocalConnection, force: bool) -> Result<String, String> {
     let own = local::query(placed);
     let fact = observe::member(root, &own).await;
-    if let Some(why) = skip_reason(&fact) {
+    if let Some(why) = skip_reason(&fact, force) {
         return Ok(why);
     }
     // An apply holds this lock on all hosts of the cluster.
@@ -79,14 +79,14 @@ async fn defragment(root: &Root, query: &EtcdQuery) -> Result<(), Failed> {
 }
 
 /// The reason to skip the defragmentation, if there is one.
-fn skip_reason(fact: &EtcdFact) -> Option<String> {
+fn skip_reason(fact: &EtcdFact, force: bool) -> Option<String> {
     if let Err(why) = spare::check_local(fact) {
         return Some(format!("postponed: {why}"));
     }
     let size = fact.database_size_bytes;
     let used = fact.database_size_in_use_bytes;
     let free = size - used;
-    let is_worth_it = free >= MIN_FREE_BYTES && free >= size / MIN_FREE_DIVISOR;
+    let is_worth_it = force || (free >= MIN_FREE_BYTES && free >= size / MIN_FREE_DIVISOR);
     (!is_worth_it)
         .then(|| format!("not needed: only {} of {} MiB can be reclaimed", free >> 20, size >> 20))
 }
@@ -97,16 +97,17 @@ mod tests {
 
     #[test]
     fn defragments_only_if_enough_space_is_reclaimed() {
-        let summary = |size_mib: i64, used_mib: i64, linearizable| {
-            skip_reason(&EtcdFact {
-                reachable: true,
-                leader_id: 1,
-                linearizable,
-                database_size_bytes: size_mib << 20,
-                database_size_in_use_bytes: used_mib << 20,
-                ..EtcdFact::default()
-            })
+        let fact = |size_mib: i64, used_mib: i64, linearizable| EtcdFact {
+            reachable: true,
+            leader_id: 1,
+            linearizable,
+            database_size_bytes: size_mib << 20,
+            database_size_in_use_bytes: used_mib << 20,
+            ..EtcdFact::default()
         };
+        let summary = |size, used, has_quorum| skip_reason(&fact(size, used, has_quorum), false);
+        assert_eq!(skip_reason(&fact(900, 700, true), true), None);
+        assert!(skip_reason(&fact(900, 700, false), true).is_some());
         assert_eq!(summary(900, 500, true), None);
         for (size, used) in [(60, 1), (900, 700)] {
             let summary = summary(size, used, true).expect("nothing to do");
@@ -133,14 +134,17 @@ mod tests {
 
     #[test]
     fn nothing_is_defragmented_without_the_member_list() {
-        let summary = skip_reason(&EtcdFact {
-            reachable: true,
-            leader_id: 1,
-            linearizable: true,
-            database_size_bytes: 900 << 20,
-            error: "member list: timed out".to_owned(),
-            ..EtcdFact::default()
-        });
+        let summary = skip_reason(
+            &EtcdFact {
+                reachable: true,
+                leader_id: 1,
+                linearizable: true,
+                database_size_bytes: 900 << 20,
+                error: "member list: timed out".to_owned(),
+                ..EtcdFact::default()
+            },
+            false,
+        );
         assert!(summary.is_some_and(|summary| summary.starts_with("postponed")));
     }
 }

@@ -12,6 +12,7 @@ use crate::{
     },
     name::NodeKey,
     options::attribute_of,
+    pki::renewal::TIMER_HELPER,
     problem::{Action, Problem, ProblemKind},
 };
 
@@ -74,20 +75,20 @@ pub(super) fn full_database(state: &ClusterState<'_>, key: &NodeKey) -> Option<P
     let (size, quota) = (mebibytes(etcd.database_size_bytes), mebibytes(desired.quota_bytes()));
     let host = &desired.nodes[key].host;
     let mut text = format!("the database on {host} uses {size} of its {quota} quota");
-    let mut action = None;
-    if is_nearly_full(desired, etcd.database_used_bytes) {
+    let command = if is_nearly_full(desired, etcd.database_used_bytes) {
         let is_compacted = etcd.has_alarm(&Alarm::NoSpace) && !etcd.has_history;
         let cause =
             if is_compacted { "live keys fill it" } else { "if it stays full after a compaction" };
         let larger = desired.quota_bytes().saturating_mul(2);
         text = format!("{text}; {cause}: delete keys, or set quota_backend_bytes = {larger}");
         let [_, service] = compaction::units(&desired.name);
-        let command = format!("systemctl start {service}");
         let can_compact = !is_compacted && compaction::timer(desired).is_some();
-        action = can_compact.then(|| Action::OnHost { host: host.clone(), command });
-    }
+        can_compact.then(|| format!("systemctl start {service}"))
+    } else {
+        Some(format!("{TIMER_HELPER} defragment --force {}", desired.configuration_path(key)))
+    };
     let mut problem = Problem::new(ProblemKind::DatabaseNearlyFull, text);
-    problem.action = action;
+    problem.action = command.map(|command| Action::OnHost { host: host.clone(), command });
     Some(problem.at(attribute_of("quota-backend-bytes")).detail(
         "When the database reaches the quota, etcd rejects writes and raises a NOSPACE alarm.",
     ))

@@ -6,9 +6,10 @@ use formats::{
 
 use crate::{
     etcd_cluster::fixture::{
-        desired, etcd_mut, host_mut, lose, observed, planned, silence, stop, unit_mut, warned,
+        desired, etcd_mut, host_mut, key, lose, observed, planned, silence, stop, unit_mut, warned,
         without_quorum,
     },
+    etcd_cluster::state::cluster::ClusterState,
     lifecycle::{on_hosts::OnHostsExt as _, problems},
     observation::{
         facts::{CheckResult, MemberFact, Override, UnitFact},
@@ -64,6 +65,19 @@ fn warns_about_a_drop_in_that_overrides_the_command() {
             Because of /etc/systemd/system/etcd-k8s-2.service.d/limit.conf, the unit starts `/bin/sleep 1000` as etcd. The provider does not manage drop-ins, so no apply will remove it.
             Hint: Remove that override from /etc/systemd/system/etcd-k8s-2.service.d/limit.conf on 10.0.1.12, then run `systemctl daemon-reload` and `systemctl restart etcd-k8s-2.service`."#]],
     );
+}
+
+#[test]
+fn a_full_database_file_has_the_command_that_frees_it() {
+    let desired = desired(3);
+    for (used_mib, expected) in [(1700, "start compact-etcd-k8s"), (1200, "defragment --force /")] {
+        let mut observed = observed(&desired);
+        let etcd = etcd_mut(&mut observed, "2");
+        (etcd.database_size_bytes, etcd.database_used_bytes) = (1700 << 20, used_mib << 20);
+        let state = ClusterState::new(&desired, &observed);
+        let action = super::data::full_database(&state, &key("2")).and_then(|full| full.action);
+        assert!(format!("{action:?}").contains(expected), "{action:?}");
+    }
 }
 
 #[test]
