@@ -30,7 +30,7 @@ pub(super) fn warn(view: &View<Desired>, diagnostics: &mut Diagnostics) {
         .warning(
             Config::RETENTION,
             format!(
-                "Backup schedule {} will delete backups: it keeps {} instead of {old}",
+                "Backup schedule {} will delete backups: it will keep {} instead of {old}",
                 desired.name,
                 describe(desired)
             ),
@@ -78,7 +78,7 @@ mod tests {
 
     #[test]
     fn names_the_old_and_the_new_rules_if_backups_will_be_deleted() {
-        let start = "Backup schedule k8s will delete backups: it keeps (days = 2, monthly = 1, \
+        let start = "Backup schedule k8s will delete backups: it will keep (days = 2, monthly = 1, \
                      keep_last = 10) instead of";
         assert_eq!(
             warnings(Some(12), Some(1)),

@@ -143,7 +143,7 @@ fn checks(state: &ClusterState<'_>, ca: Option<&Authority>) -> Vec<Check> {
     };
     vec![
         check("members", "no response from", &|key| state.member(key).is_some()),
-        check("revisions", "no quorum on", &|key| {
+        check("revisions", "no consistent read from", &|key| {
             state.member(key).is_some_and(|etcd| etcd.position.is_some())
         }),
         check(
