@@ -1,7 +1,8 @@
 //! Both compatibility promises, against a real build of each earlier release: its configurations
-//! and module calls, and the states, hosts and backups that it wrote, work unchanged with this
-//! build.
+//! work after the changelog's upgrade steps, and this build reads the states, hosts and backups
+//! that it wrote.
 
+mod admission;
 mod options;
 mod recoveries;
 
@@ -23,6 +24,10 @@ const TMPFILES: &str = "install the tmpfiles.d rule on ";
 
 /// The repair that every release before 0.6.0 needs.
 const TIMER_HELPER: &str = "update etcd-node for the timers on ";
+
+/// The steps that install the compaction timer, which no earlier release has.
+const COMPACTION_TIMER: [&str; 2] =
+    ["write configuration and units on ", "enable the unit and timers on "];
 
 /// The guide's "From a build before 0.1.0".
 const PRE_RELEASE: [&str; 7] = [
@@ -80,7 +85,7 @@ struct Case {
     hosts: &'static str,
     /// Whether it has backups and client certificates.
     has_backups: bool,
-    /// The steps that this build may plan for its resources, besides [`TIMER_HELPER`].
+    /// The steps that this build may plan for its resources, besides those for the timers.
     repairs: &'static [&'static str],
 }
 
@@ -156,12 +161,6 @@ fn check_upgrade(case: &Case) -> Outcome {
     let before = running(&site, case)?;
 
     scene.upgrade_provider(case)?;
-    scene.copy_modules(&repository::root())?;
-    scene.follow("tofu init")?;
-    if case.name == "v0" {
-        // Its modules passed other values for three settings. The guide lists this update.
-        scene.apply_only(stores_settings)?;
-    }
     scene.follow("tofu plan -detailed-exitcode && tofu apply")?;
     assert_eq!(running(&site, case)?, before);
 
@@ -293,13 +292,26 @@ impl<'a> Scene<'a> {
         Ok(())
     }
 
-    /// Follows the guide, and applies the repairs. The modules are still those of the release.
+    /// Updates the modules, and their calls as the changelog says.
+    fn upgrade_modules(&self) -> Outcome {
+        self.copy_modules(&repository::root())?;
+        let path = self.user.home().join("modules.tf");
+        let calls = fs::read_to_string(&path)?
+            .replace(&self.user.read(HOSTS), &self.user.read(NODES))
+            .replace("backup = { ", "backup = { compression = \"none\", ");
+        Ok(fs::write(path, calls)?)
+    }
+
+    /// Follows the guide, and applies the repairs.
     fn upgrade_provider(&self, case: &Case) -> Outcome {
         self.user.install()?;
+        self.upgrade_modules()?;
         let upgraded = self.follow(&code(GUIDE, "## Install the release", "shell")?[0])?;
         upgraded.expect_output(concat!("etcd v", env!("CARGO_PKG_VERSION")));
-        let plan = if case.has_safe_helper() { "No changes." } else { TIMER_HELPER.trim_end() };
-        upgraded.expect_output(plan);
+        let helper: &[&str] = if case.has_safe_helper() { &[] } else { &[TIMER_HELPER] };
+        for step in helper {
+            upgraded.expect_output(step.trim_end());
+        }
         let files = || {
             let sums = "grep -v record-start /etc/etcd-node/secrets/* /etc/systemd/system/etcd-*.* \
                         2>&1 | sha256sum";
@@ -307,7 +319,17 @@ impl<'a> Scene<'a> {
             hosts.map(|host| host.root_text(&["sh", "-c", sums])).collect::<Result<Vec<_>, _>>()
         };
         let before = files()?;
-        self.apply_only(|change| is_repair(change, &[case.repairs, &[TIMER_HELPER]].concat()))?;
+        let repairs = [case.repairs, &COMPACTION_TIMER, &[TIMER_HELPER]].concat();
+        // The modules of v0 passed other values for three settings. The guide lists this update.
+        self.apply_only(|change| {
+            let stores_compression = change["after"]["compression"] == "none";
+            is_repair(change, &repairs)
+                || ((case.name == "v0" || stores_compression) && stores_settings(change))
+        })?;
+        for host in self.site.hosts() {
+            let timers = ["systemctl", "list-units", "--state=active", "compact-etcd-*.timer"];
+            assert!(host.root_text(&timers)?.contains("compact-etcd-"));
+        }
         assert!(!case.repairs.is_empty() || files()? == before, "a secret or a unit was rewritten");
         Ok(())
     }
