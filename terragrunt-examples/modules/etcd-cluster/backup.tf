@@ -1,5 +1,5 @@
 variable "backup" {
-  description = "Arguments and blocks of etcd_backup_schedule. Always set compression, because its default depends on the other keys; zstd is recommended. If null, no backups are scheduled."
+  description = "Arguments and blocks of etcd_backup_schedule. compression defaults to zstd. If null, no backups are scheduled."
   type        = any
   default     = null
   validation {
