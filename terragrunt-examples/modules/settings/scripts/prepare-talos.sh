@@ -1,5 +1,8 @@
 # Arguments: the cluster's directory if a destroy is to be refused, or "", and the unit's files of secrets if it has any.
 #
+# Terragrunt's cache keeps a file that a unit no longer generates. This one would apply every patch twice.
+rm -f patches.auto.tfvars.json
+
 # Terragrunt generates files with mode 0644, and those with variables hold secrets.
 chmod 700 . && chmod 600 ./*.auto.tfvars.json || exit 1
 protected_cluster=$1
