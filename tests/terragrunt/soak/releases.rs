@@ -33,7 +33,7 @@ fn the_tree_of_0_7_0_plans() -> Outcome {
 fn a_tree_that_would_lose_a_setting_is_refused() -> Outcome {
     for (release, unit, error) in [
         ("0.3.0", "clusters/cluster-103/config", "previous_outputs"),
-        ("0.1.0", "etcd/ca", "The variable hosts no longer exists"),
+        ("v0", "etcd/ca", "The variable hosts no longer exists"),
     ] {
         let tree = Tree::of_release(release)?;
         upgrade_modules(&tree)?;

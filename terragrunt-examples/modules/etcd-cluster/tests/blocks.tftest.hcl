@@ -31,14 +31,14 @@ variables {
   }
 }
 
-run "a_call_of_an_earlier_release_stays_uncompressed" {
+run "a_minimal_backup_is_compressed_and_implies_nothing_else" {
   command = plan
   variables {
     backup = { recipients = ["age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"], s3 = { bucket = "acme", region = "eu-central-1" } }
   }
   assert {
-    condition     = etcd_backup_schedule.this[0].compression == null && etcd_backup_schedule.this[0].retention == null && etcd_cluster.this.admin_user == null
-    error_message = "An unchanged call must plan no change."
+    condition     = etcd_backup_schedule.this[0].compression == "zstd" && etcd_backup_schedule.this[0].retention == null && etcd_cluster.this.admin_user == null
+    error_message = "The module must compress, and must not add a retention or an admin_user."
   }
 }
 
