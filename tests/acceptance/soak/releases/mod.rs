@@ -313,8 +313,9 @@ impl<'a> Scene<'a> {
             upgraded.expect_output(step.trim_end());
         }
         let files = || {
-            let sums = "grep -v record-start /etc/etcd-node/secrets/* /etc/systemd/system/etcd-*.* \
-                        2>&1 | sha256sum";
+            // Installing the timers adds the helper's two lines to units that lack them.
+            let sums = "grep -v -e record-start -e 'etcd-node stop' /etc/etcd-node/secrets/* \
+                        /etc/systemd/system/etcd-*.* 2>&1 | sha256sum";
             let hosts = self.site.hosts().iter();
             hosts.map(|host| host.root_text(&["sh", "-c", sums])).collect::<Result<Vec<_>, _>>()
         };
