@@ -207,8 +207,8 @@ async fn check_releases_available(
                 let file = release.file_name();
                 let error = Diagnostic::error(
                     format!("Only the mirror's checksum verifies {file}"),
-                    "This provider version does not know the SHA-256 of the archive, and whoever \
-                     can replace it on the mirror can replace its checksum too.",
+                    "This provider version does not know the SHA-256 of the archive, and anyone \
+                     who can replace it on the mirror can replace its checksum too.",
                 )
                 .with_hint(format!(
                     "Write a line with the SHA-256 that the project publishes and {file} to a \
