@@ -5,7 +5,7 @@ use model::Diagnostics;
 use super::queries;
 use super::{
     config::Config, desired::Desired, diagnose::ineffective_retention, install::time_zones,
-    placement, shorter_retention, time_zone,
+    placement, shorter_retention, timing::time_zone,
 };
 use crate::{
     backup::job_file,

@@ -9,7 +9,7 @@ use super::{
     defaults::{self, Defaults},
     needs::Needs,
     point_in_time::{self, Schedule},
-    retention, schedule,
+    retention, timing,
 };
 use crate::{
     backup::{
@@ -158,7 +158,7 @@ impl Desired {
             Some(_) => ("5m", 365),
             None => ("30m", i64::from(Retention::DEFAULT_DAYS)),
         };
-        let calendar = schedule::read(config.schedule.as_deref().unwrap_or(default_schedule));
+        let calendar = timing::read(config.schedule.as_deref().unwrap_or(default_schedule));
         let destination = read_destination(config, diagnostics);
         let rules = config.retention.or_default();
         let retention = read_retention(config, days, diagnostics);
@@ -301,7 +301,7 @@ fn read_rehearsal(
         let detail = format!("\"{configured}\" is not a key of nodes.");
         diagnostics.error(Config::REHEARSAL.member(RehearsalConfig::NODE), "No such node", detail);
     }
-    let calendar = schedule::read(rehearsal.schedule.as_deref().unwrap_or("Sun 04:00"));
+    let calendar = timing::read(rehearsal.schedule.as_deref().unwrap_or("Sun 04:00"));
     if cluster.ca_directory.is_none() && cluster.members.len() < 3 {
         let detail = "A restore test uses memory and disk on a member's host, which is too risky \
                       in a cluster of fewer than three members. Test restores on a separate \

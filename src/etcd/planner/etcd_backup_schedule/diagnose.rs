@@ -1,11 +1,11 @@
 //! The diagnosis of a backup schedule (see [`crate::lifecycle::diagnosis`]).
 
 use super::{
-    calendar::Calendar,
     config::Config,
     desired::Desired,
     findings::{findings, newest, record},
     step::Step,
+    timing::calendar::Calendar,
 };
 use crate::{
     backup::log_file,

@@ -4,10 +4,10 @@ use super::{
     desired::Desired,
     install::{Part, job, layout, rehearsal_days, timers},
     manifest::Manifest,
-    schedule::interval_s,
     secrets::{SecretsUpdate, has_new_key_id},
     step::Step,
     talos,
+    timing::interval_s,
 };
 use crate::{
     backup::{

@@ -4,12 +4,10 @@ use formats::metrics::{Gauges, schedule_file};
 use model::Path;
 
 use super::{
-    calendar::Calendar,
     config::{Config, RehearsalConfig},
     desired::{Cluster, Desired},
-    point_in_time,
-    schedule::{interval_bound_days, interval_s},
-    talos, time_zone,
+    point_in_time, talos,
+    timing::{calendar::Calendar, interval_bound_days, interval_s, time_zone},
 };
 use crate::{
     backup::{

@@ -1,9 +1,7 @@
 //! Scheduled backups, taken by systemd timers on the hosts of a cluster or CA.
 
-mod calendar;
 mod checks;
 mod config;
-mod cron;
 mod defaults;
 mod desired;
 mod diagnose;
@@ -21,12 +19,11 @@ mod properties;
 mod required;
 mod resource;
 mod retention;
-mod schedule;
 pub mod secrets;
 mod shorter_retention;
 mod step;
 mod talos;
-mod time_zone;
+mod timing;
 
 pub use checks::{View, needs_other_paths};
 pub use config::DefaultsAttribute;
@@ -44,6 +41,6 @@ pub use needs::Needs;
 pub use plan::plan;
 pub use point_in_time::read_interval;
 pub use required::{signs_certificate, updates};
-pub use schedule::check as check_schedule;
 pub use step::{Step, wave};
 pub use talos::CREDENTIALS_MODE;
+pub use timing::check as check_schedule;

@@ -2,7 +2,7 @@
 
 use property::{Generator, check, check_mutations};
 
-use super::{calendar::Calendar, cron};
+use super::timing::{calendar::Calendar, cron};
 
 #[test]
 fn an_accepted_calendar_has_a_positive_gap_between_runs() {

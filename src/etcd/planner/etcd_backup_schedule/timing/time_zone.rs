@@ -23,7 +23,7 @@ fn is_abbreviation(word: &str) -> bool {
 }
 
 /// Whether systemd accepts this word as a time zone on some host.
-pub(super) fn is_known(word: &str) -> bool {
+pub(crate) fn is_known(word: &str) -> bool {
     let mut variants = ["posix/", "right/"].iter();
     let name = variants.find_map(|prefix| word.strip_prefix(prefix));
     zones().any(|(known, _)| known == name.unwrap_or(word))
@@ -32,17 +32,17 @@ pub(super) fn is_known(word: &str) -> bool {
 }
 
 /// The zone that a misspelled name probably means.
-pub(super) fn suggestion(word: &str) -> Option<&'static str> {
+pub(crate) fn suggestion(word: &str) -> Option<&'static str> {
     nearest(word, zones().map(|(name, _)| name))
 }
 
 /// The paths that [`is_missing`] needs facts about.
-pub(super) fn observed_paths(zone: &str) -> [String; 2] {
+pub(crate) fn observed_paths(zone: &str) -> [String; 2] {
     [format!("{DIRECTORY}/{zone}"), LOCAL.to_owned()]
 }
 
 /// Whether systemd on this host rejects the zone.
-pub(super) fn is_missing(zone: &str, host: &HostFacts) -> bool {
+pub(crate) fn is_missing(zone: &str, host: &HostFacts) -> bool {
     if host.files.contains_key(&format!("{DIRECTORY}/{zone}")) {
         return false;
     }

@@ -4,7 +4,7 @@ use time::{Date, Month};
 
 use super::time_zone;
 
-pub(super) const WEEKDAYS: [&str; 7] =
+pub(crate) const WEEKDAYS: [&str; 7] =
     ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
 
 /// Names that stand for an expression. The misspelling is systemd's.
@@ -27,7 +27,7 @@ const MAX_ENTRIES: usize = 241;
 
 /// Why systemd rejects an expression.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Error {
+pub(crate) enum Error {
     #[error(
         "it does not have the form \"[weekdays] [year-month-day] [hour:minute[:second]] [time \
          zone]\""
@@ -186,7 +186,7 @@ impl Field {
 }
 
 /// A valid expression. Its seconds are checked and not kept.
-pub(super) struct Calendar {
+pub(crate) struct Calendar {
     /// From Monday to Sunday.
     weekdays: [bool; 7],
     year: Field,
@@ -195,12 +195,12 @@ pub(super) struct Calendar {
     hour: Field,
     minute: Field,
     /// The time zone, unless it is the host's own or UTC, which every host knows.
-    pub(super) time_zone: Option<String>,
+    pub(crate) time_zone: Option<String>,
 }
 
 impl Calendar {
     /// Parses the value of `OnCalendar=`, which systemd trims.
-    pub(super) fn parse(text: &str) -> Result<Self, Error> {
+    pub(crate) fn parse(text: &str) -> Result<Self, Error> {
         let text = text.trim_matches(' ');
         let Some((event, last)) = text.rsplit_once(' ') else {
             return Self::event(text);
@@ -280,19 +280,19 @@ impl Calendar {
     }
 
     /// Whether no date matches it, as with 30 February.
-    pub(super) fn never_elapses(&self) -> bool {
+    pub(crate) fn never_elapses(&self) -> bool {
         self.days().next().is_none()
     }
 
     /// The year after which it stops, if it names one.
-    pub(super) fn last_year(&self) -> Option<i64> {
+    pub(crate) fn last_year(&self) -> Option<i64> {
         let is_open = |entry: &Entry| entry.end.is_none() && entry.step > 0;
         let ends = !self.year.1.is_empty() && !self.year.1.iter().any(is_open);
         if ends { self.year.values().last() } else { None }
     }
 
     /// The longest time between two runs, to the minute; `None` if it does not repeat.
-    pub(super) fn longest_gap_s(&self) -> Option<i64> {
+    pub(crate) fn longest_gap_s(&self) -> Option<i64> {
         let of_hour = |hour: i64| self.minute.values().map(move |minute| hour * 60 + minute);
         let minutes: Vec<i64> = self.hour.values().flat_map(of_hour).collect();
         let days: Vec<i64> = self.days().collect();
@@ -303,7 +303,7 @@ impl Calendar {
     }
 
     /// The average time between two runs. `None` if they are all on one day.
-    pub(super) fn mean_gap_s(&self) -> Option<u64> {
+    pub(crate) fn mean_gap_s(&self) -> Option<u64> {
         let days: Vec<i64> = self.days().collect();
         let runs = (days.len().checked_sub(1)?)
             * self.hour.values().count()

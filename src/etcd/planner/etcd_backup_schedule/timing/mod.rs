@@ -2,11 +2,12 @@
 
 use model::Diagnostics;
 
-use super::{
-    calendar::{Calendar, Error},
-    config::Config,
-    cron, time_zone,
-};
+pub(super) mod calendar;
+pub(super) mod cron;
+pub(super) mod time_zone;
+
+use self::calendar::{Calendar, Error};
+use super::config::Config;
 use crate::config::duration;
 
 const MINUTE_MS: u64 = 60_000;

@@ -20,7 +20,7 @@ const SHORTHANDS: [(&str, &str); 7] = [
 /// The calendar expressions that together elapse when the cron expression does; `None` if it is not
 /// one. There are two if it restricts both the day of the month and the weekday: cron runs when
 /// either matches, systemd when both do.
-pub(super) fn translate(text: &str) -> Option<Vec<String>> {
+pub(crate) fn translate(text: &str) -> Option<Vec<String>> {
     if let Some((_, calendar)) = SHORTHANDS.iter().find(|(name, _)| *name == text.trim()) {
         return Some(vec![(*calendar).to_owned()]);
     }
@@ -103,7 +103,7 @@ fn ranges(values: &[usize], name: impl Fn(usize) -> String) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_backup_schedule::calendar::Calendar;
+    use crate::etcd_backup_schedule::timing::calendar::Calendar;
 
     #[test]
     fn translates_cron_syntax() {
