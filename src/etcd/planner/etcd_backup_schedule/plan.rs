@@ -1,6 +1,6 @@
 //! The plan of a backup schedule.
 
-use super::{desired::Desired, findings::findings, step::Step};
+use super::{desired::Desired, findings::findings, shorter_retention, step::Step};
 use crate::{
     lifecycle::{finding, on_hosts::OnHostsExt as _},
     observation::observed::Observed,
@@ -21,6 +21,16 @@ pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
         desired.calendar
     );
     let mut steps = vec![timers];
+    let bucket = desired.s3.as_ref().and(desired.retention_node.as_ref()).map(|_| "the bucket");
+    let directories = desired.directory.as_ref().map(|_| "each host's directory");
+    let pruned: Vec<&str> = bucket.into_iter().chain(directories).collect();
+    if !pruned.is_empty() {
+        steps.push(format!(
+            "let the timers delete the backups in {} that the retention does not keep {}",
+            pruned.join(" and "),
+            shorter_retention::describe(desired)
+        ));
+    }
     if desired.cluster.talos.is_some() {
         steps.push("issue each host a certificate with the Talos role os:etcd:backup".to_owned());
     }
@@ -61,6 +71,20 @@ mod tests {
         lines.extend(steps.iter().map(ToString::to_string));
         lines.push(configured.status(&observed));
         expected.assert_eq(&lines.join("\n"));
+    }
+
+    #[test]
+    fn a_creation_states_the_retention_only_if_a_host_deletes() {
+        let mentions = |desired: &Desired| -> Vec<String> {
+            let steps = announce_creation(desired).into_iter();
+            steps.filter(|step| step.contains("retention")).collect()
+        };
+        assert_eq!(mentions(&Desired { retention_node: None, ..desired() }), [""; 0]);
+        assert_eq!(
+            mentions(&Desired { retention_node: Some(key("1")), ..desired() }),
+            ["let the timers delete the backups in the bucket that the retention does not keep \
+              (days = 90, keep_last = 10)"]
+        );
     }
 
     #[test]
@@ -195,7 +219,7 @@ mod tests {
                 node 2 (10.0.1.12): /etc/systemd/system/etcd-rehearsal-k8s.service is missing
                 node 2 (10.0.1.12): /etc/systemd/system/etcd-rehearsal-k8s.timer is missing
                 node 2 (10.0.1.12): etcd-rehearsal-k8s.timer is missing, or is not enabled
-                install the backup job and its timer on node 2
+                write the backup job and its timer on node 2
                 take a backup on node 2
                 ready"#]],
         );
@@ -249,10 +273,10 @@ mod tests {
             other,
             |_| {},
             &expect![[r#"
-                install the backup job and its timer on node 1
+                write the backup job and its timer on node 1
                 take a backup on node 1
-                install the backup job and its timer on node 2
-                install the backup job and its timer on node 3
+                write the backup job and its timer on node 2
+                write the backup job and its timer on node 3
                 there is no backup in s3://other/k8s/"#]],
         );
     }
@@ -269,7 +293,7 @@ mod tests {
             stop,
             &expect![[r#"
                 node 2 (10.0.1.12): etcd-backup-k8s.timer is inactive, or is not enabled
-                install the backup job and its timer on node 2
+                write the backup job and its timer on node 2
                 ready"#]],
         );
         check(
@@ -278,8 +302,8 @@ mod tests {
             &expect![[r#"
                 node 1 (10.0.1.11): etcd-backup-k8s.timer is running, but enabled is false
                 node 3 (10.0.1.13): etcd-backup-k8s.timer is running, but enabled is false
-                install the backup job and its timer on node 1
-                install the backup job and its timer on node 3
+                write the backup job and its timer on node 1
+                write the backup job and its timer on node 3
                 ready"#]],
         );
     }
@@ -292,10 +316,10 @@ mod tests {
             |_| {},
             &expect![[r#"
                 node 1 (10.0.1.11): no backup has been taken with the current destination, keys and credentials
-                install the backup job and its timer on node 1
+                write the backup job and its timer on node 1
                 take a backup on node 1
-                install the backup job and its timer on node 2
-                install the backup job and its timer on node 3
+                write the backup job and its timer on node 2
+                write the backup job and its timer on node 3
                 ready"#]],
         );
         let expose = |host: &mut HostFacts| {
@@ -307,7 +331,7 @@ mod tests {
             expose,
             &expect![[r#"
                 node 2 (10.0.1.12): /etc/etcd-node/secrets/backup-k8s.json has mode 0444 and owner root, expected 0400 and root
-                install the backup job and its timer on node 2
+                write the backup job and its timer on node 2
                 ready"#]],
         );
         let lose = |host: &mut HostFacts| {
@@ -318,7 +342,7 @@ mod tests {
             lose,
             &expect![[r#"
                 node 2 (10.0.1.12): /etc/etcd-node/secrets/backup-k8s.json is missing
-                install the backup job and its timer on node 2
+                write the backup job and its timer on node 2
                 ready"#]],
         );
     }

@@ -44,7 +44,8 @@ fn counts(Retention { days, keep_last, tiers, .. }: Retention) -> [usize; 6] {
     [days as usize, hourly, daily, weekly, monthly, keep_last]
 }
 
-fn describe(desired: &Desired) -> String {
+/// The rules, in parentheses.
+pub(super) fn describe(desired: &Desired) -> String {
     let names = ["days", "hourly", "daily", "weekly", "monthly", "keep_last"];
     let rules = names.into_iter().zip(counts(desired.retention)).filter(|(_, count)| *count > 0);
     let rules = rules.map(|(name, count)| format!("{name} = {count}"));

@@ -52,7 +52,7 @@ impl fmt::Display for Step {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Install { node, .. } => {
-                write!(formatter, "install the backup job and its timer on node {node}")
+                write!(formatter, "write the backup job and its timer on node {node}")
             }
             Self::Certify { node } => {
                 write!(formatter, "issue a certificate for the Talos API on node {node}")
