@@ -77,6 +77,10 @@ mod soak {
             hosts[2].root_text(&["systemctl", "start", "etcd-demo-3"])?;
             hosts.iter().try_for_each(|host| messages(host, "defragmented from "))
         })?;
+        let forced = "/opt/etcd-node/current/etcd-node defragment --force \
+                      /etc/etcd/etcd-demo-1-conf.yaml";
+        let printed = hosts[0].root_text(&["sh", "-ec", forced])?;
+        assert!(printed.contains("defragmented from "), "{printed}");
         site.write("main.tf", &without)?;
         site.apply()?.expect_ok();
         assert_eq!(hosts[0].root_text(&["find", "/etc/systemd", "-name", "defragment-*"])?, "");

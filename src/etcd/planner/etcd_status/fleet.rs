@@ -77,8 +77,14 @@ impl Fleet {
         let unreachable_ca = self.authorities.iter().find(|ca| {
             ca.problems.iter().any(|problem| problem.kind == ProblemKind::HostsUnreachable)
         });
-        let first = unreachable_ca.map(|ca| format!(" Before that, recover CA {}.", ca.name));
-        let remedy = problem.remedy().to_owned() + &first.unwrap_or_default();
+        let for_ca = unreachable_ca.map(|ca| {
+            if ca.standbys.is_empty() {
+                format!(" Before that, recover CA {}.", ca.name)
+            } else {
+                format!(" Do the same in the nodes of CA {}, which must sign for it.", ca.name)
+            }
+        });
+        let remedy = problem.remedy().to_owned() + &for_ca.unwrap_or_default();
         Some(problem.hint(remedy))
     }
 

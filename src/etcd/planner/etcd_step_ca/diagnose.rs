@@ -198,7 +198,12 @@ fn why_not_signing(desired: &Desired, observed: &Observed) -> Option<String> {
 /// A hint that names the standby that can replace the active node.
 fn failover_hint(desired: &Desired, observed: &Observed) -> String {
     copies::source(desired, observed).map_or_else(String::new, |key| {
-        format!("; {} has its keys: set active_node = \"{key}\" and apply", desired.label(key))
+        format!(
+            "; {} has its keys: give node {} another host, or set active_node = \"{key}\", and \
+             apply",
+            desired.label(key),
+            desired.active
+        )
     })
 }
 
@@ -216,7 +221,10 @@ fn impact(desired: &Desired, key: &NodeKey, observed: &Observed) -> Impact {
         };
     }
     let next = match copies::source(desired, observed) {
-        Some(standby) => format!("To fail over, set active_node = \"{standby}\", and apply."),
+        Some(standby) => format!(
+            "If the host is lost, change the host of node \"{key}\", and apply. To fail over \
+             without a new host, set active_node = \"{standby}\"."
+        ),
         None => {
             "If its host is lost, see \"Recover a lost CA\" in the guide \"Disaster recovery\"."
                 .to_owned()

@@ -261,6 +261,7 @@ fn elections_wait_for_five_heartbeats() {
         timing("100", "499")[2..],
         ["error election_timeout_ms: Election timeout too short"]
     );
+    assert_eq!(timing("20", "5")[2..], ["error election_timeout_ms: Election timeout too short"]);
     assert_eq!(timing("100", "50001")[1..], ["error election_timeout_ms: Value out of range"]);
     assert_eq!(timing("0", "500")[1..], ["error heartbeat_interval_ms: Value out of range"]);
 }

@@ -149,7 +149,12 @@ impl Problem {
         // A problem with its own summary has the detail in its sentence.
         let has_summary = self.wording.summary.is_some();
         let detail = if has_summary { None } else { self.wording.detail.as_deref() };
-        let remedy = self.action.is_none().then(|| self.remedy());
+        // A failed login does not tell what to do about a host that stays down.
+        let remedy = match self.action {
+            None => Some(self.remedy()),
+            Some(Action::CheckSsh(_)) => self.wording.hint.as_deref(),
+            Some(_) => None,
+        };
         detail.into_iter().chain(remedy).flat_map(str::lines).map(printable).collect()
     }
 }

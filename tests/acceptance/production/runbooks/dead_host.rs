@@ -24,6 +24,8 @@ fn expect_short_reports(operator: &Operator) -> Outcome {
     plan.expect_output("set active_node = \"2\"");
     let status = operator.site().tool(&["status"])?;
     assert!(status.text.starts_with("k8s tolerates no further failure"), "{status}");
+    status.expect_output("Do the same in the nodes of CA main");
+    operator.site().tool(&["doctor", "k8s"])?.expect_output("change the host of node \"1\"");
     status.expect_output(&format!("{} (ready)", operator.address(2)));
     Ok(())
 }

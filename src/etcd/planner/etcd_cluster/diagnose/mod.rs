@@ -15,7 +15,7 @@ use crate::{
             cluster::ClusterState,
             network::resolution,
             permission,
-            status::{status, why_not_healthy},
+            status::{status, unavailable, why_not_healthy},
         },
         takeover,
     },
@@ -82,7 +82,12 @@ fn with_remedy(state: &ClusterState<'_>, node: Option<&NodeKey>, problem: Proble
         // An apply would fail on the drain's lock.
         Some(key) if state.is_drained(key) => problem.without_remedy(),
         Some(key) if state.host(key).is_none() => {
-            problem.action(Action::CheckSsh(state.desired.nodes[key].host.clone()))
+            let problem = problem.action(Action::CheckSsh(state.desired.nodes[key].host.clone()));
+            if unavailable(state).is_some() {
+                return problem;
+            }
+            problem
+                .hint(format!("If the host is lost, change the host of node \"{key}\", and apply."))
         }
         _ => problem,
     }

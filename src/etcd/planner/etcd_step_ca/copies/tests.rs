@@ -135,8 +135,8 @@ fn fails_over_without_a_lost_node_and_demotes_it_on_return() {
     observed.hosts.insert(key(), lost);
     assert_eq!(
         read(&config).status(&observed),
-        "node 1 (10.0.1.10) is unreachable; node 2 (10.0.1.20) has its keys: set active_node = \
-         \"2\" and apply"
+        "node 1 (10.0.1.10) is unreachable; node 2 (10.0.1.20) has its keys: give node 1 another \
+         host, or set active_node = \"2\", and apply"
     );
     config.active_node = "2".into();
     expect![[r#"
