@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, fmt::Write as _};
 
 /// Fields that are compared or parsed, and therefore stay unchanged. Whatever the provider quotes
 /// from them goes through `host::sanitize`.
-const CONTENTS: [(&str, &str); 10] = [
+const CONTENTS: [(&str, &str); 13] = [
     ("FileFact", "content"),
     ("LoadedEdit", "content"),
     ("EtcdProcess", "configuration"),
@@ -18,6 +18,9 @@ const CONTENTS: [(&str, &str); 10] = [
     ("InitialiseCaResponse", "root_pem"),
     ("SignResponse", "chain_pem"),
     ("SignResponse", "root_pem"),
+    ("EtcdUser", "name"),
+    ("EtcdUser", "roles"),
+    ("EtcdRole", "name"),
 ];
 
 /// A message, or a `oneof` in a message.

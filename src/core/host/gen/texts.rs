@@ -627,13 +627,10 @@ impl Sent for proto::ReadRbacResponse {
 }
 impl Sent for proto::EtcdUser {
     fn make_printable(&mut self) {
-        self.name.make_printable();
-        self.roles.make_printable();
     }
 }
 impl Sent for proto::EtcdRole {
     fn make_printable(&mut self) {
-        self.name.make_printable();
         self.permissions.make_printable();
     }
 }

@@ -1,18 +1,21 @@
 //! Text in configurations that the provider prints.
 
+use std::fmt::Write as _;
+
 /// Renders a string literal. Template sequences are escaped, because the text comes from a host.
 pub fn quoted(text: &str) -> String {
     let mut escaped = String::from("\"");
-    let mut characters = text
-        .chars()
-        .filter(|character| !character.is_control() || "\n\t".contains(*character))
-        .peekable();
+    let mut characters = text.chars().peekable();
     while let Some(character) = characters.next() {
         match character {
             '"' => escaped.push_str("\\\""),
             '\\' => escaped.push_str("\\\\"),
             '\n' => escaped.push_str("\\n"),
             '\t' => escaped.push_str("\\t"),
+            '\r' => escaped.push_str("\\r"),
+            control if control.is_control() => {
+                let _ = write!(escaped, "\\u{:04x}", u32::from(control));
+            }
             '$' | '%' if characters.peek() == Some(&'{') => escaped.extend([character, character]),
             character => escaped.push(character),
         }
@@ -26,11 +29,11 @@ mod tests {
 
     #[test]
     fn escapes_template_sequences() {
-        assert_eq!(quoted("a\"${b}%{c}$\\\u{1b}"), r#""a\"$${b}%%{c}$\\""#);
+        assert_eq!(quoted("a\"${b}%{c}$\\\u{1b}"), r#""a\"$${b}%%{c}$\\\u001b""#);
     }
 
     #[test]
-    fn a_control_character_cannot_hide_a_template_sequence() {
-        assert_eq!(quoted("$\u{1}{file(a)}"), "\"$${file(a)}\"");
+    fn keeps_control_characters_as_escapes() {
+        assert_eq!(quoted("$\u{1}{file(a)}\r\n"), r#""$\u0001{file(a)}\r\n""#);
     }
 }

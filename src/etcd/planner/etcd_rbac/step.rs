@@ -76,6 +76,10 @@ impl Step {
 
     /// The difference that the step repairs.
     pub(super) fn drift(&self) -> String {
+        escape_controls(&self.difference())
+    }
+
+    fn difference(&self) -> String {
         match self {
             Self::Disable => "authentication is enabled".to_owned(),
             Self::CreateRole { role } => format!("role {role} is missing"),
@@ -101,8 +105,24 @@ impl Step {
     }
 }
 
+/// etcd accepts any name, such as `ci\r` from a file with CRLF line endings.
+fn escape_controls(text: &str) -> String {
+    let escape = |letter: char| {
+        if letter.is_control() { letter.escape_default().collect() } else { letter.to_string() }
+    };
+    text.chars().map(escape).collect()
+}
+
 impl fmt::Display for Step {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut text = String::new();
+        self.describe(&mut text)?;
+        formatter.write_str(&escape_controls(&text))
+    }
+}
+
+impl Step {
+    fn describe(&self, formatter: &mut impl fmt::Write) -> fmt::Result {
         match self {
             Self::Disable => formatter.write_str("disable authentication"),
             Self::CreateRole { role } => write!(formatter, "create role {role}"),
@@ -135,5 +155,17 @@ impl fmt::Display for Step {
                 "create or replace user root without a password, and enable authentication",
             ),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_control_character_in_a_name_is_visible() {
+        let step = Step::DeleteUser { user: "ci\r".to_owned() };
+        assert_eq!(step.to_string(), r"delete user ci\r");
+        assert_eq!(step.drift(), r"user ci\r exists, but is not configured");
     }
 }

@@ -18,7 +18,6 @@ use super::identity::{Identity, present};
 use crate::{
     context::{Context, Setup},
     remote::hosts::{Hosts, observe_hosts},
-    x509::ca_certificate,
 };
 
 /// The label that a cluster's creation generates for the names in its certificates.
@@ -160,14 +159,15 @@ pub(crate) fn recorded(schema: &Schema, id: &str, manifest: &str) -> Option<Valu
     Some(state)
 }
 
-/// Sanitizes the strings in a record. Control characters that are escaped in its JSON bypass the
-/// check that all responses from a host pass.
+/// Sanitizes the strings in a record that could control a terminal. The CLIs escape a single line,
+/// but print several as they are. All other text must stay equal to the configuration's.
 fn make_printable(record: &mut serde_json::Value) {
+    let is_printed_raw = |text: &str| {
+        let is_control = |letter: char| letter.is_control() && letter != '\t';
+        text.contains('\n') && text.lines().any(|line| line.contains(is_control))
+    };
     match record {
-        // Certificates need their line breaks.
-        serde_json::Value::String(text) if !ca_certificate::is_printable(text) => {
-            *text = host::sanitize(text);
-        }
+        serde_json::Value::String(text) if is_printed_raw(text) => *text = host::sanitize(text),
         serde_json::Value::Array(items) => items.iter_mut().for_each(make_printable),
         serde_json::Value::Object(members) => members.values_mut().for_each(make_printable),
         _ => {}
@@ -239,16 +239,11 @@ mod tests {
     }
 
     #[test]
-    fn a_record_writes_no_control_characters() {
-        let mut record = serde_json::json!({
-            "timeouts": {"create": "1m\u{1b}[2J"}, "server_sans": ["a\u{7}", "b"],
-            "metrics_port": 1,
-        });
+    fn a_record_keeps_its_text_unless_that_could_control_a_terminal() {
+        let kept = ["2027-01\n", "2027-01\r\n", "a\tb", "a\r"];
+        let mut record = serde_json::json!({"kept": kept, "timeouts": {"create": "1m\n\u{1b}[2J"}});
         make_printable(&mut record);
-        let expected = serde_json::json!({
-            "timeouts": {"create": "1m [2J"}, "server_sans": ["a", "b"], "metrics_port": 1,
-        });
-        assert_eq!(record, expected);
+        assert_eq!(record, serde_json::json!({"kept": kept, "timeouts": {"create": "1m / [2J"}}));
     }
 
     #[test]

@@ -30,12 +30,6 @@ pub(crate) fn public_key(private_key: &str) -> Option<Vec<u8>> {
     Some(KeyPair::try_from(&der).ok()?.subject_public_key_info())
 }
 
-/// Whether `text` contains certificates, and no control character but line breaks.
-pub(crate) fn is_printable(text: &str) -> bool {
-    let is_plain = |byte: u8| byte.is_ascii_graphic() || b" \r\n".contains(&byte);
-    text.bytes().all(is_plain) && parse(text, "").is_some()
-}
-
 fn blocks(text: &str) -> Option<Vec<CertificateDer<'static>>> {
     pem::certificates(normalize_pem(text)).map(Result::ok).collect()
 }
