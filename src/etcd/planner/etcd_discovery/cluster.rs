@@ -1,6 +1,6 @@
 //! Groups unmanaged members into clusters, and derives the configuration that takes each one over.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use formats::endpoint::Endpoint;
 
@@ -11,7 +11,7 @@ use crate::{
     host::debian_package,
     name::{Name, NodeKey},
     observation::facts::{EtcdFact, MemberFact},
-    options::found::configured,
+    options::found::{configured, left_out},
     release::version,
 };
 
@@ -142,6 +142,22 @@ impl UnmanagedCluster<'_> {
             data_dir: self.data_dir().into(),
             take_over: true.into(),
             ..Config::default()
+        })
+    }
+
+    /// A sentence about the options of any member that [`Self::config`] cannot preserve.
+    pub fn omissions(&self) -> Option<String> {
+        let of_member = |(_, member, status): &(&str, &UnmanagedMember, &EtcdFact)| {
+            Some(left_out(member.options.clone(), &version::plain(&status.version)?))
+        };
+        let names: BTreeSet<String> = self.members.iter().filter_map(of_member).flatten().collect();
+        (!names.is_empty()).then(|| {
+            format!(
+                "the configuration of cluster {} leaves out {}. They stay in effect until the \
+                 members converge, which the plan refuses until accept_losses names them",
+                self.name(),
+                Vec::from_iter(names).join(", ")
+            )
         })
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use model::{Attr, Diagnostics};
 use semver::Version;
 
-use super::{Options, attributes, config::OptionsConfig, find, value::Value};
+use super::{Options, REVERTIBLE, attributes, config::OptionsConfig, find, value::Value};
 use crate::config::duration;
 
 /// The option that serves the v3 API as JSON over HTTP. etcd enables it by default.
@@ -63,6 +63,63 @@ pub(crate) fn is_switched_off(name: &str, value: &str) -> bool {
     is_off
         && ["debug", "proxy", "enable-v2", "enable-pprof", "auto-tls", "peer-auto-tls"]
             .contains(&name)
+}
+
+/// Options that the takeover carries over or checks by other means, or whose absence neither a
+/// client nor a member notices. A trailing `*` matches any suffix.
+#[rustfmt::skip]
+const HARMLESS: &[&str] = &[
+    // Identity, addresses and files.
+    "name", "data-dir", "wal-dir", "config-file", "initial-*", "discovery*", "listen-*",
+    "advertise-client-urls", "cert-file", "key-file", "trusted-ca-file", "client-cert-auth",
+    "client-cert-file", "client-key-file", "peer-cert-file", "peer-key-file",
+    "peer-trusted-ca-file", "peer-client-cert-auth", "peer-client-cert-file",
+    "peer-client-key-file", "auto-tls", "peer-auto-tls", "self-signed-cert-validity",
+    // The provider chooses the safe value.
+    "strict-reconfig-check", "pre-vote", "force-new-cluster", "unsafe-no-fsync",
+    "compact-hash-check-enabled", "enable-v2", "v2-deprecation", "proxy*",
+    // Logs and housekeeping.
+    "log*", "debug", "enable-log-rotation", "enable-pprof", "max-wals", "max-snapshots",
+    // Variables of wrapper scripts, which etcd ignores.
+    "unsupported-arch", "version",
+];
+
+/// Values with which an option does what it does when it is not set.
+const NEUTRAL: [(&str, &str); 5] = [
+    ("quota-backend-bytes", "0"),
+    ("auth-token", "simple"),
+    ("cors", "*"),
+    ("host-whitelist", "*"),
+    ("tls-max-version", "TLS1.3"),
+];
+
+/// Whether a member is known to do without this option. Any other one may keep someone out, or be
+/// what a client depends on.
+pub(crate) fn is_harmless_to_drop(name: &str, value: &str) -> bool {
+    let name = name.trim_start_matches("experimental-");
+    let matches = |pattern: &&str| match pattern.strip_suffix('*') {
+        Some(start) => name.starts_with(start),
+        None => *pattern == name,
+    };
+    let is_off = value.eq_ignore_ascii_case("false") && find(name).is_none();
+    is_off || NEUTRAL.contains(&(name, value)) || HARMLESS.iter().chain(&REVERTIBLE).any(matches)
+}
+
+/// The options that matter, and that [`configured`] cannot preserve.
+pub(crate) fn left_out(mut options: Texts, version: &Version) -> Vec<String> {
+    let kept = configured(options.clone(), version).extra_options;
+    options.retain(|name, value| {
+        let is_attribute = attributes().any(|(_, option)| option.name == name);
+        !is_attribute
+            && kept.entries().all(|(kept, _)| kept != name)
+            && !is_harmless_to_drop(name, value)
+    });
+    options.into_keys().collect()
+}
+
+/// Whether the configuration sets this option, under any of its names.
+pub(crate) fn is_chosen(options: &Options, name: &str) -> bool {
+    find(name).is_some_and(|option| options.chosen().any(|(chosen, _)| chosen == option.name))
 }
 
 /// The attributes and `extra_options` that preserve these options, as far as a configuration can.

@@ -105,6 +105,7 @@ impl Inventory {
         for cluster in clusters(&self.unmanaged_members) {
             match cluster.config() {
                 Ok(config) => {
+                    comments.extend(cluster.omissions());
                     let adoption = self.authorities.adoption(&config).unwrap_or_else(|reason| {
                         comments.push(reason);
                         None

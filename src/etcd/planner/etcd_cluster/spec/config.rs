@@ -89,9 +89,9 @@ pub struct Config {
     /// members converge.
     #[tf(optional, nested)]
     pub take_over_credentials: Attr<CredentialFiles>,
-    /// Features of adopted members that you accept losing when the members converge. Copy the names
-    /// from the plan, such as `"enable-v2"` or `"http://127.0.0.1:2379"`. The plan refuses to
-    /// converge until every such feature is listed.
+    /// Options and listeners of adopted members that you accept losing when the members converge.
+    /// Copy the names from the plan, such as `"client-crl-file"` or `"http://127.0.0.1:2379"`. The
+    /// plan refuses to converge until every one is listed.
     #[tf(optional)]
     pub accept_losses: List<String>,
     /// Port on which every member serves clients. Changing it moves the members one at a time, so

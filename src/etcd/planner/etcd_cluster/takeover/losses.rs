@@ -1,6 +1,13 @@
-//! Features of the previous tool's members that clients lose when the members converge.
+//! What the previous tool's members lose when they converge.
+//!
+//! A member that keeps other services of its CA out with `client-cert-allowed-hostname` admits them
+//! once that option is dropped. No list of such options can be complete, so every option that is
+//! set and would be dropped is a loss, unless it is known to be harmless.
 
-use std::{collections::BTreeMap, net::SocketAddr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
+};
 
 use formats::endpoint::Endpoint;
 use model::Diagnostics;
@@ -15,6 +22,7 @@ use crate::{
     },
     name::NodeKey,
     observation::facts::{HostFacts, Process},
+    options::found::{canonical, is_chosen, is_harmless_to_drop},
 };
 
 /// Descriptions of losses, keyed by the `accept_losses` entry that acknowledges each.
@@ -91,7 +99,49 @@ pub(super) fn find(
             losses.insert(option.to_owned(), description);
         }
     }
+    for (name, value) in &before {
+        let is_kept = target(&after, name).is_some_and(|target| is_same(&target, value));
+        if !is_kept && !is_harmless_to_drop(name, value) && !is_chosen(&desired.options, name) {
+            losses.insert(name.clone(), format!("{name} = {value}{}", consequence(name)));
+        }
+    }
     losses
+}
+
+/// The value of an option among the configured ones, in its canonical spelling.
+pub(super) fn target(configured: &BTreeMap<String, String>, name: &str) -> Option<String> {
+    let bare = |name: &str| name.trim_start_matches("experimental-").to_owned();
+    let (_, value) = configured.iter().find(|(other, _)| bare(other) == bare(name))?;
+    Some(canonical(name, value.trim_matches('"')))
+}
+
+/// Compares two values, which may be lists in any order.
+pub(super) fn is_same(one: &str, other: &str) -> bool {
+    let items = |list: &str| {
+        let items = list.split(',').map(|item| item.trim_matches(['[', ']', '"', ' ']));
+        items.map(str::to_lowercase).collect::<BTreeSet<_>>()
+    };
+    items(one) == items(other)
+}
+
+/// Who gains access without an option.
+fn consequence(option: &str) -> &'static str {
+    match option {
+        "client-crl-file" | "ClientTLSInfo.CRLFile" => {
+            ". The clients whose certificates it revokes gain access"
+        }
+        "peer-crl-file" | "PeerTLSInfo.CRLFile" => {
+            ". The certificates that it revokes gain access to the peer port, which bypasses RBAC"
+        }
+        _ if option.starts_with("client-cert-allowed-") => {
+            ". Every holder of a certificate from the same CA gains access as a client"
+        }
+        _ if option.starts_with("peer-cert-allowed-") => {
+            ". Every holder of a certificate from the same CA gains access to the peer port, which \
+             bypasses RBAC"
+        }
+        _ => "",
+    }
 }
 
 /// The URLs under which a listener is reached: a wildcard stands for each address of the host.
@@ -132,11 +182,12 @@ pub(super) fn refuse(desired: &Desired, losses: &Losses, diagnostics: &mut Diagn
     diagnostics
         .error(
             Config::ACCEPT_LOSSES,
-            format!("Converging cluster {} would break clients", desired.name),
-            format!("Clients would lose:\n{}\nNothing was changed.", lines.join("\n")),
+            format!("Converging cluster {} would drop settings of its members", desired.name),
+            format!("The members would lose:\n{}\nNothing was changed.", lines.join("\n")),
         )
         .hint(format!(
-            "When no client depends on these any more, set\n  accept_losses = {:?}",
+            "Keep the options that extra_options accepts. When nothing depends on the others any \
+             more, set\n  accept_losses = {:?}",
             losses.keys().collect::<Vec<_>>()
         ));
 }

@@ -12,11 +12,16 @@ use crate::{
         render::files::effective,
         spec::{config::Config, trust::Trust},
         state::{cluster::ClusterState, inputs::origin::Origin},
-        takeover::{dependents, losses::Losses, options::options_of, unconverged},
+        takeover::{
+            dependents,
+            losses::{self, Losses},
+            options::options_of,
+            unconverged,
+        },
     },
     name::NodeKey,
     observation::facts::Process,
-    options::found::{canonical, is_switched_off, with_defaults},
+    options::found::{is_switched_off, with_defaults},
 };
 
 /// Reports the differences as warnings, so that the plan stays empty.
@@ -87,7 +92,7 @@ fn members(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     if !options.is_empty() {
         lines.push(format!("Options that change: {}.", Vec::from_iter(options).join("; ")));
     }
-    lines.extend(lost.values().map(|description| format!("Clients lose {description}.")));
+    lines.extend(lost.values().map(|description| format!("The members lose {description}.")));
     lines.push(format!(
         "Each member is restarted once, one at a time with the leader last, and then runs as the \
          user {}. Data, advertised URLs and certificates do not change. From then on, {accepted}",
@@ -180,10 +185,7 @@ fn jobs(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
 
 /// Describes the options whose current values differ from the configuration.
 fn differences(desired: &Desired, key: &NodeKey, process: &Process) -> Vec<String> {
-    let bare = |name: &str| name.trim_start_matches("experimental-").to_owned();
-    let configured = effective(desired, key, &desired.nodes[key]).into_iter();
-    let configured: Vec<(String, String)> =
-        configured.map(|(name, value)| (bare(&name), value)).collect();
+    let configured = effective(desired, key, &desired.nodes[key]);
     let is_managed_option = |name: &str| {
         name.contains("url")
             || name.contains("ca-file")
@@ -198,20 +200,11 @@ fn differences(desired: &Desired, key: &NodeKey, process: &Process) -> Vec<Strin
             // Clients may depend on the listen addresses, and security on the allowed names.
             !is_managed_option(name) || name.starts_with("listen-") || name.contains("allowed-")
         });
-    let items = |list: &str| {
-        list.split(',')
-            .map(|item| item.trim_matches(['[', ']', '"', ' ']).to_lowercase())
-            .collect::<BTreeSet<_>>()
-    };
-    let differs = |(name, current): (String, String)| {
-        let configured = configured.iter().find(|(other, _)| *other == bare(&name));
-        let target = configured.map(|(_, value)| canonical(&name, value.trim_matches('"')));
-        match target {
-            Some(target) if items(&target) == items(&current) => None,
-            Some(target) => Some(format!("{name} from {current} to {target}")),
-            None if is_switched_off(&name, &current) => None,
-            None => Some(format!("{name} from {current} to its default")),
-        }
+    let differs = |(name, current): (String, String)| match losses::target(&configured, &name) {
+        Some(target) if losses::is_same(&target, &current) => None,
+        Some(target) => Some(format!("{name} from {current} to {target}")),
+        None if is_switched_off(&name, &current) => None,
+        None => Some(format!("{name} from {current} to its default")),
     };
     options.filter_map(differs).collect()
 }

@@ -141,17 +141,39 @@ fn lost_options_block_converging_until_they_are_accepted() {
         "listen-client-urls: https://[::]:2379\n";
     let mut next = requested(3);
     expect![[r#"
-        Clients would lose:
+        The members would lose:
           - the v2 API. Its keys become unreadable, are in no backup, and block an upgrade to 3.6: migrate or delete them first
           - the listener at http://127.0.0.1:4001 (listen-client-urls)
           - the listener at https://10.0.9.9:2379 (listen-client-urls). To keep it, set client_address = "all"
           - requests above max-txn-ops = 128. To keep them, set it to 1024 in extra_options
         Nothing was changed.
-        Hint: When no client depends on these any more, set
+        Hint: Keep the options that extra_options accepts. When nothing depends on the others any more, set
           accept_losses = ["enable-v2", "http://127.0.0.1:4001", "https://0.0.0.0:2379", "max-txn-ops"]"#]]
     .assert_eq(&converge_errors(&before, &next, &observed));
     next.options.set("max-txn-ops", "1024");
     let accepted = ["enable-v2", "http://127.0.0.1:4001", "https://0.0.0.0:2379"];
+    next.adoption.accepted_losses = accepted.map(str::to_owned).into();
+    assert_eq!(converge_errors(&before, &next, &observed), "");
+}
+
+#[test]
+fn any_dropped_option_blocks_converging_unless_it_is_harmless_or_kept() {
+    let (before, mut observed) = adopted();
+    let process = &mut host_mut(&mut observed, "3").processes.get_or_insert_default()[0];
+    process.configuration += "client-crl-file: /etc/clients.crl\npeer-cert-allowed-cn: peer\n\
+        tls-min-version: TLS1.3\nan-option-of-the-future: 7\nlog-level: debug\ncors: '*'\n";
+    let mut next = requested(3);
+    expect![[r#"
+        The members would lose:
+          - an-option-of-the-future = 7
+          - client-crl-file = /etc/clients.crl. The clients whose certificates it revokes gain access
+          - peer-cert-allowed-cn = peer. Every holder of a certificate from the same CA gains access to the peer port, which bypasses RBAC
+          - tls-min-version = TLS1.3
+        Nothing was changed.
+        Hint: Keep the options that extra_options accepts. When nothing depends on the others any more, set
+          accept_losses = ["an-option-of-the-future", "client-crl-file", "peer-cert-allowed-cn", "tls-min-version"]"#]].assert_eq(&converge_errors(&before, &next, &observed));
+    next.options.set("tls-min-version", "TLS1.3");
+    let accepted = ["an-option-of-the-future", "client-crl-file", "peer-cert-allowed-cn"];
     next.adoption.accepted_losses = accepted.map(str::to_owned).into();
     assert_eq!(converge_errors(&before, &next, &observed), "");
 }

@@ -59,7 +59,7 @@ fn process(desired: &Desired, key: &NodeKey) -> Process {
             .to_vec(),
         configuration: format!(
             "name: '{name}'\ndata-dir: /var/lib/etcd/{name}/\nheartbeat-interval: \
-             250\nquota-backend-bytes: 8589934592\nadvertise-client-urls: \
+             250\nquota-backend-bytes: 2147483648\nadvertise-client-urls: \
              {client}\ninitial-advertise-peer-urls: {peer}\n{}{}",
             tls("client", "server"),
             tls("peer", "peer")
@@ -269,7 +269,7 @@ fn plan_reports_what_a_takeover_changes() {
         node 1 (10.0.1.11): etcd-k8s-1.service is kept, /var/lib/etcd/etcd-k8s-1 is kept, the member stops using /opt/bin/etcd.
         node 2 (10.0.1.12): etcd-k8s-2.service is kept, /var/lib/etcd/etcd-k8s-2 is kept, the member stops using /opt/bin/etcd.
         node 3 (10.0.1.13): etcd-k8s-3.service is kept, /var/lib/etcd/etcd-k8s-3 is kept, the member stops using /opt/bin/etcd.
-        Options that change: auto-compaction-retention from 0 to 8; election-timeout from 1000 to 5000; quota-backend-bytes from 8589934592 to 2147483648; snapshot-count from 100000 to 10000.
+        Options that change: auto-compaction-retention from 0 to 8; election-timeout from 1000 to 5000; snapshot-count from 100000 to 10000.
         Each member is restarted once, one at a time with the leader last, and then runs as the user etcd. Data, advertised URLs and certificates do not change. From then on, until take_over is removed, the members accept every certificate from main, including those of its other clusters and their clients.
         Both ports then trust /etc/etcd/ssl/peer-ca.crt and /etc/etcd/ssl/client-ca.crt. If those are different CAs, every client can then act as a peer, which bypasses RBAC: restrict port 2380 to the members until take_over is removed.
         Other tools run jobs on the hosts of k8s
@@ -430,7 +430,8 @@ fn warns_about_a_kept_certificate_that_expires_soon() {
 
 #[test]
 fn reports_dropped_listeners_and_limits_and_refuses_a_port_in_use() {
-    let desired = requested(1).with(|next| next.metrics_port = Some(9100));
+    let mut desired = requested(1).with(|next| next.metrics_port = Some(9100));
+    desired.adoption.accepted_losses = vec!["peer-cert-allowed-cn".to_owned()];
     let mut observed = previous_tool(&desired);
     host_mut(&mut observed, "1").processes.get_or_insert_default()[0].configuration +=
         "  allowed-cn: member\nlisten-client-urls: https://0.0.0.0:2379\n";
