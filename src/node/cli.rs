@@ -10,7 +10,7 @@ use clap::{CommandFactory as _, Parser, error::ErrorKind};
 use formats::duration;
 
 use crate::{
-    backup,
+    backup, ensure,
     etcd::{compact, defragment, drain, etcdctl, stop},
     files::{record::VERSION_LINE, root::Root},
     pki::{ca, renew},
@@ -89,6 +89,8 @@ enum Command {
         #[arg(long)]
         force: bool,
     },
+    /// For systemd: rebuild a cluster's certificate revocation list if it is missing or damaged
+    RestoreCrl { cluster: String },
     /// For systemd: transfer leadership, and stop the member within seconds
     Stop { configuration: String },
     /// For systemd: note the edited files that a unit is about to load
@@ -215,6 +217,9 @@ async fn run(command: Command) -> Result<String, String> {
         }
         Command::Renew { certificate, key, issuer, force } => {
             renew::run(&certificate, &key, &issuer, force).await
+        }
+        Command::RestoreCrl { cluster } => {
+            ensure::restore_crl(&Root::host(), &cluster).map_err(|failed| failed.to_string())
         }
         Command::Report => Box::pin(report::run()).await.map_err(|failed| failed.to_string()),
         Command::RecordStart { unit } => record_start(unit).await,

@@ -12,7 +12,7 @@ const SSH_OPTIONS: &str = "SSH options";
 const TABLE_HEAD: &str = "\n| Argument | Description |\n|---|---|\n";
 
 /// The commands of the helper that only systemd and the provider run.
-const INTERNAL: [&str; 5] = ["report", "stop", "record-start", "proxy", "serve"];
+const INTERNAL: [&str; 6] = ["report", "restore-crl", "stop", "record-start", "proxy", "serve"];
 
 fn syntax(argument: &Arg) -> String {
     let value = argument.get_value_names().unwrap_or_default().join(" ");

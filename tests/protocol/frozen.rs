@@ -1,4 +1,4 @@
-//! States of earlier builds load without loss, and plan no changes with the same configuration.
+//! States of earlier builds load without loss, and plan only the steps of an upgrade.
 //!
 //! A fixture is what a state file holds of one resource after a real apply. It is written once and
 //! never edited. Each release adds its own with `FREEZE=0.1.0 cargo lab test`; those of `v0`
@@ -17,8 +17,7 @@ use crate::provider::{running, trusting};
 
 /// Changes that are expected for states older than 0.1.0: security fixes, each listed in the
 /// changelog. None restarts a member.
-const REPAIRS: [(&str, &str); 6] = [
-    ("etcd_cluster", ": write configuration and units on "),
+const REPAIRS: [(&str, &str); 5] = [
     // step-ca gets a name and a user of its own.
     ("etcd_step_ca", ": prepare the host of "),
     ("etcd_step_ca", ": create or update the CA's keys and configuration on "),
@@ -45,8 +44,11 @@ async fn keeps_its_version(plugin: &Plugin, fixture: &Path) -> Outcome {
     Ok(())
 }
 
-/// The steps that install the timer that compacts. They restart nothing.
-const TIMER: [&str; 2] = ["write configuration and units on", "enable the unit and timers on"];
+/// The steps that install the timers and the revocation list. They restart nothing.
+const UPGRADE: [&str; 3] =
+    ["prepare the host of", "write configuration and units on", "enable the unit and timers on"];
+/// The rolling restart after which members check for revoked certificates.
+const RESTART: &str = " one at a time (the leader last); the cluster keeps serving";
 
 async fn check(plugin: &Plugin, fixture: &Path) -> Outcome {
     let reported: serde_json::Value = serde_json::from_str(&fs::read_to_string(fixture)?)?;
@@ -55,16 +57,28 @@ async fn check(plugin: &Plugin, fixture: &Path) -> Outcome {
     let mut lifecycle = load(plugin, &reported).await?;
     let config = configuration(&lifecycle);
     let mut planned = lifecycle.plan(&config).await?.state;
+    if name == "etcd_step_ca" {
+        // The apply adds the provisioners for renewals, which consumers learn from the handle.
+        const FLAG: &str = "stable_serial_numbers";
+        let mut issuer = planned.get("issuer").clone();
+        assert_eq!(issuer.get(FLAG), &Value::Bool(true));
+        issuer.set(FLAG, lifecycle.stored.state.get("issuer").get(FLAG).clone());
+        planned.set("issuer", issuer);
+        planned.set("generation", lifecycle.stored.state.get("generation").clone());
+    }
     let is_old = fixture.to_string_lossy().ends_with("-v0.json");
     if planned != lifecycle.stored.state {
         let steps = planned.get("change_plan").as_list().unwrap_or_default();
         let is_repair = |step: &Value| {
             let text = step.as_str().unwrap_or_default();
             let mut repairs = REPAIRS.iter().filter(|(of, _)| *of == name);
-            let installs_timer = name == "etcd_cluster" && TIMER.iter().any(|s| text.contains(s));
-            installs_timer || (is_old && repairs.any(|(_, repair)| text.contains(repair)))
+            let is_upgrade = UPGRADE.iter().chain([&RESTART]).any(|step| text.contains(step));
+            (name == "etcd_cluster" && is_upgrade)
+                || (is_old && repairs.any(|(_, repair)| text.contains(repair)))
         };
         assert!(steps.iter().all(is_repair), "{name} v{version}: {steps:?}");
+        let restarts = steps.iter().filter_map(Value::as_str).filter(|s| s.contains(RESTART));
+        assert!(restarts.count() <= 1, "{name} v{version}: {steps:?}");
         for reported in ["change_plan", "status", "generation"] {
             if planned.get(reported) != lifecycle.stored.state.get(reported) {
                 planned.set(reported, lifecycle.stored.state.get(reported).clone());

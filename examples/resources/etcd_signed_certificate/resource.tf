@@ -9,11 +9,10 @@ resource "etcd_step_ca" "main" {
 }
 
 resource "etcd_cluster" "k8s" {
-  name                   = "k8s"
-  version                = "3.7.3"
-  issuer                 = etcd_step_ca.main.issuer
-  nodes                  = { "1" = { host = "10.0.1.11" } }
-  certificate_revocation = true
+  name    = "k8s"
+  version = "3.7.3"
+  issuer  = etcd_step_ca.main.issuer
+  nodes   = { "1" = { host = "10.0.1.11" } }
 }
 
 resource "etcd_signed_certificate" "app" {
@@ -21,5 +20,4 @@ resource "etcd_signed_certificate" "app" {
   csr                  = var.csr
   common_name          = "app"
   certificate_lifetime = "2160h"
-  revoke_on_destroy    = true
 }

@@ -12,7 +12,7 @@ use crate::{
     },
     etcd::member,
     name::{Name, NodeKey},
-    pki::revocation,
+    pki::{revocation, serial::Serial},
     text,
     timestamp::rfc3339,
 };
@@ -185,7 +185,7 @@ fn an_accepted_manifest_round_trips() {
 fn revocation_lists_round_trip_with_either_line_ending() {
     let generate = |random: &mut Generator| random.list(0..=8, Generator::number);
     check(500, generate, |serials| {
-        let serials: BTreeSet<u64> = serials.into_iter().collect();
+        let serials: BTreeSet<Serial> = serials.into_iter().map(Serial::from).collect();
         let list = revocation::render(&serials);
         assert_eq!(revocation::parse(&list), serials);
         assert_eq!(revocation::parse(&list.replace('\n', "\r\n")), serials);

@@ -1,4 +1,4 @@
-//! One-time tokens of a JWK provisioner (step-ca `authority/provisioner/jwk.go`).
+//! One-time tokens of step-ca's JWK and X5C provisioners (`authority/provisioner`).
 
 use std::ops::Range;
 
@@ -7,7 +7,10 @@ use aws_lc_rs::{
     rand::SystemRandom,
     signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair},
 };
-use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use base64::{
+    Engine as _,
+    engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD},
+};
 use rcgen::KeyPair;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
@@ -106,21 +109,39 @@ impl Signer {
 /// step-ca remembers used tokens until it restarts, and then rejects all older ones. Even a leaked
 /// token cannot be used for another key.
 pub fn mint(signer: &Signer, grant: &Grant<'_>) -> Option<String> {
+    let mut claims = claims(grant)?;
+    claims["iat"] = grant.validity_s.start.into();
+    sign(signer, &json!({ "alg": "ES256", "kid": signer.kid, "typ": "JWT" }), &claims)
+}
+
+/// Like [`mint`], for an X5C provisioner (`x5c.go`). `credential` is the signer's certificate in
+/// DER. The token has no time of issue, which step-ca would compare with its own start.
+pub fn mint_with_credential(
+    signer: &Signer,
+    credential: &[u8],
+    grant: &Grant<'_>,
+) -> Option<String> {
+    let header = json!({ "alg": "ES256", "x5c": [STANDARD.encode(credential)], "typ": "JWT" });
+    sign(signer, &header, &claims(grant)?)
+}
+
+fn claims(grant: &Grant<'_>) -> Option<Json> {
     let mut id = [0; 32];
     aws_lc_rs::rand::fill(&mut id).ok()?;
-    let header = json!({ "alg": "ES256", "kid": signer.kid, "typ": "JWT" });
-    let claims = json!({
+    Some(json!({
         "iss": grant.provisioner,
         "aud": grant.audiences,
         "sub": grant.subject,
         "sans": grant.sans,
         "sha": grant.root_fingerprint,
-        "iat": grant.validity_s.start,
         "nbf": grant.validity_s.start,
         "exp": grant.validity_s.end,
         "cnf": { "x5rt#S256": encode(digest(&SHA256, grant.request)) },
         "jti": hex::encode(id),
-    });
+    }))
+}
+
+fn sign(signer: &Signer, header: &Json, claims: &Json) -> Option<String> {
     let text = format!("{}.{}", encode(header.to_string()), encode(claims.to_string()));
     let signature = signer.pair.sign(&SystemRandom::new(), text.as_bytes()).ok()?;
     Some(format!("{text}.{}", encode(signature)))

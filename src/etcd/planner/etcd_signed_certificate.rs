@@ -44,7 +44,9 @@ pub struct Config {
     /// Arbitrary string, such as a date. Changing it reissues the certificate.
     #[tf(optional)]
     pub renew_trigger: Attr<String>,
-    #[tf(optional, description = revocation::describe(""))]
+    #[tf(optional, description = revocation::describe(
+        "the previous certificate after a change of `common_name` or `cluster`"
+    ))]
     pub revoke_on_destroy: Attr<bool>,
     #[tf(flatten)]
     pub issued: Issued,
@@ -107,6 +109,17 @@ impl Config {
             self.cluster.member(|cluster| &cluster.client_name),
             issuer.member(|issuer| &issuer.root_fingerprint),
         ]
+    }
+
+    /// Whether the certificate in `prior` has names that this configuration withdraws.
+    pub fn is_renamed(&self, prior: &Self) -> bool {
+        let names = |config: &Self| {
+            let cluster = Name::parse(config.cluster.known()?.name.as_deref()?).ok()?;
+            let name = config.common_name.decided()?;
+            let name = common_name::read(name.as_deref(), &cluster, &mut Diagnostics::new());
+            Some((name, config.cluster.known()?.client_name.cloned()?))
+        };
+        names(self).zip(names(prior)).is_some_and(|(now, before)| now != before)
     }
 
     /// Validates the configuration for a cluster and its CA.

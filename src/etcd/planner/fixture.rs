@@ -63,6 +63,7 @@ pub(crate) fn issuer() -> Issuer {
         fingerprint: Some(sha256(b"root")),
         directory: "/etc/step-ca".to_owned(),
         port: 9000,
+        keeps_serials: true,
     }
 }
 

@@ -13,7 +13,8 @@ use formats::mutex::lock_ignoring_poison;
 use host::{HostKey, Secret, SshTarget};
 use model::Diagnostic;
 use planner::{
-    lifecycle::dead_host::Reported, pki::certificate::Certificate, release::checksums::Archives,
+    lifecycle::dead_host::Reported, observation::holdings::Holding, pki::certificate::Certificate,
+    release::checksums::Archives,
 };
 use provisioner::token::Signer;
 use runtime::{session::Session, setup};
@@ -42,6 +43,8 @@ pub(crate) struct Context {
     pub(crate) wrong_keys: Mutex<HashMap<(String, HostKey), Diagnostic>>,
     pub(crate) dead_hosts: Mutex<Reported>,
     pub(crate) signers: Signers,
+    /// The certificates that this run has requested and no state has yet, by resource ID.
+    pub(crate) issued: Mutex<HashMap<String, Vec<Holding>>>,
     /// The certificates of the CAs that this run has planned, by their URLs.
     pub(crate) authorities: Mutex<HashMap<Vec<String>, Vec<Certificate>>>,
 }
@@ -54,6 +57,15 @@ impl Context {
 
     pub(crate) fn generates_root(&self, ca: &str) -> bool {
         self.names.has(When::Planned, &format!("generated root {ca}"))
+    }
+
+    /// Records that a refresh has found a cluster that can be destroyed while its hosts are down.
+    pub(crate) fn note_disposable(&self, id: &str) {
+        self.names.reserve(When::Planned, &format!("disposable {id}"), [""]);
+    }
+
+    pub(crate) fn is_disposable(&self, id: &str) -> bool {
+        self.names.has(When::Planned, &format!("disposable {id}"))
     }
 
     /// Whether a plan leaves this host unobserved instead of failing, as for a pull request: it has

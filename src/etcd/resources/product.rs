@@ -81,6 +81,7 @@ impl Etcd {
                 wrong_keys: Mutex::default(),
                 dead_hosts: Mutex::default(),
                 signers: Signers::default(),
+                issued: Mutex::default(),
                 authorities: Mutex::default(),
             }
         }));

@@ -18,6 +18,19 @@ mod revocations;
 mod timer_helper;
 mod token_key;
 
+pub(crate) use directory::{
+    check_not_unmanaged_data, create_parents, is_populated, secure_preexisting,
+};
+pub(crate) use file::{DesiredFile, Sharing};
+pub(crate) use label::PathsToRelabel;
+pub(crate) use link::{create as create_link, track as track_link, version as binary_version};
+pub(crate) use mount::{check_mounted, mount_point};
+pub(crate) use revocations::restore_crl;
+pub(crate) use timer_helper::{
+    CURRENT, describe as describe_timer_helper, version as timer_helper_version,
+};
+pub(crate) use token_key::seal as seal_token_key;
+
 use crate::{
     failure::Failed,
     files::root::Root,
@@ -28,18 +41,6 @@ use crate::{
     },
     system::{account, unit},
 };
-
-pub(crate) use directory::{
-    check_not_unmanaged_data, create_parents, is_populated, secure_preexisting,
-};
-pub(crate) use file::{DesiredFile, Sharing};
-pub(crate) use label::PathsToRelabel;
-pub(crate) use link::{create as create_link, track as track_link, version as binary_version};
-pub(crate) use mount::{check_mounted, mount_point};
-pub(crate) use timer_helper::{
-    CURRENT, describe as describe_timer_helper, version as timer_helper_version,
-};
-pub(crate) use token_key::seal as seal_token_key;
 
 pub(crate) fn ensure(
     root: &Root,

@@ -3,9 +3,16 @@
 //! The list is on the system disk. If a host is reinstalled and only its data disk survives, a
 //! restore from that disk would otherwise accept every revoked certificate again.
 
-use std::{collections::BTreeSet, io::Write as _, path::Path};
+use std::{
+    collections::BTreeSet,
+    io::Write as _,
+    path::{Path, PathBuf},
+};
 
-use formats::{name::Name, pki::revocation};
+use formats::{
+    name::Name,
+    pki::{revocation, serial::Serial},
+};
 
 use crate::{
     failure::Failed,
@@ -22,10 +29,20 @@ const UNFINISHED: &str = "revoked-serials.new";
 pub(super) fn update(root: &Root, ledger: &Ledger, owner: &str) {
     let cluster = owner.strip_prefix("etcd_cluster/").and_then(|name| Name::parse(name).ok());
     let list = cluster.and_then(|name| bounded::text(&root.at(&revocation::list_path(&name))));
-    let Some((list, entry)) = list.zip(ledger.owners.get(owner)) else { return };
-    for (path, _) in entry.items.iter().filter(|(_, item)| item.kind == ItemKind::Data) {
-        let _ = write(&root.at(path), &list);
+    let Some(list) = list else { return };
+    for data in data_directories(root, ledger, owner) {
+        let _ = write(&data, &list);
     }
+}
+
+/// The serial numbers in the copies of a cluster's member.
+pub(super) fn read_all(root: &Root, ledger: &Ledger, owner: &str) -> BTreeSet<Serial> {
+    data_directories(root, ledger, owner).iter().filter_map(|data| read(data)).flatten().collect()
+}
+
+fn data_directories(root: &Root, ledger: &Ledger, owner: &str) -> Vec<PathBuf> {
+    let items = ledger.owners.get(owner).into_iter().flat_map(|entry| &entry.items);
+    items.filter(|(_, item)| item.kind == ItemKind::Data).map(|(path, _)| root.at(path)).collect()
 }
 
 fn member(data: &Path) -> Result<Tree, Failed> {
@@ -47,7 +64,7 @@ fn write(data: &Path, list: &str) -> Result<(), Failed> {
 }
 
 /// The serial numbers in the list of a data directory.
-pub(crate) fn read(data: &Path) -> Option<BTreeSet<u64>> {
+pub(crate) fn read(data: &Path) -> Option<BTreeSet<Serial>> {
     let content = member(data).ok()?.read(NAME.as_ref()).ok()?;
     Some(revocation::parse(str::from_utf8(content.expose()).ok()?))
 }

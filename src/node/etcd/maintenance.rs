@@ -2,7 +2,7 @@
 
 use etcd_client::{AlarmAction, AlarmOptions, AlarmType, CompactionOptions, DowngradeOptions};
 
-use super::membership::connect;
+use super::{connections, membership::connect};
 use crate::{
     failure::Failed,
     files::root::Root,
@@ -14,6 +14,9 @@ use crate::{
 
 /// Runs one operation. An operation that is already in effect returns `NotNeeded`.
 pub(crate) async fn maintain(root: &Root, request: &MaintainRequest) -> Result<Outcome, Failed> {
+    if request.work() == Work::CloseConnections {
+        return connections::close(root, &request.configuration_path);
+    }
     let (mut client, failed) = connect(root, request.etcd.as_ref()).await?;
     let mut maintenance = client.maintenance_client();
     if request.work() == Work::Downgrade {
@@ -26,6 +29,7 @@ pub(crate) async fn maintain(root: &Root, request: &MaintainRequest) -> Result<O
     }
     // The messages are from `api/v3rpc/rpctypes/error.go`.
     let (downgrade, already_done_message) = match request.work() {
+        Work::CloseConnections => unreachable!("it needs no client"),
         Work::Defragment => {
             client.defragment().await.map_err(&failed)?;
             return Ok(Outcome::Updated);

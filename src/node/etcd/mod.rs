@@ -1,6 +1,7 @@
 //! Operations on the local etcd member and its data.
 
 pub(crate) mod compact;
+mod connections;
 pub(crate) mod copies;
 pub(crate) mod defragment;
 pub(crate) mod drain;

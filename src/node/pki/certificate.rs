@@ -2,20 +2,19 @@
 
 use std::{net::IpAddr, path::Path};
 
-use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair, PublicKeyData, SanType};
-use x509_parser::{certificate::X509Certificate, prelude::FromDer};
-
-use super::x509;
 use formats::{
     pki::pem::{self, Pem},
     timestamp::rfc3339,
 };
+use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair, PublicKeyData, SanType};
+use x509_parser::{certificate::X509Certificate, prelude::FromDer};
 
+use super::x509;
 use crate::{
     clock,
     ensure::{self, DesiredFile, Sharing},
     failure::Failed,
-    files::{atomic, bounded, root::Root},
+    files::{atomic, bounded, digest, root::Root},
     proto::{
         CertificateFact, CreateCertificateRequestRequest, CreateCertificateRequestResponse,
         InstallCertificateRequest, InstallCertificateResponse, Outcome,
@@ -35,27 +34,33 @@ pub(crate) fn request(
     operator: &str,
 ) -> Result<CreateCertificateRequestResponse, Failed> {
     // Validate the names before generating a key.
-    let params = params(request)?;
+    let params = params(&request.common_name, &request.dns_names, &request.ip_addresses)?;
     let (key, outcome) = key(root, request, operator)?;
     let csr_pem = params.serialize_request(&key).and_then(|csr| csr.pem()).map_err(|error| {
         Failed::internal(&request.key_path, format!("creating the CSR failed: {error}"))
     })?;
-    Ok(CreateCertificateRequestResponse { csr_pem, key: outcome.into() })
+    let key_fingerprint = digest::bytes(&key.subject_public_key_info());
+    Ok(CreateCertificateRequestResponse { csr_pem, key: outcome.into(), key_fingerprint })
 }
 
-fn params(request: &CreateCertificateRequestRequest) -> Result<CertificateParams, Failed> {
+/// A subject and its alternative names.
+pub(super) fn params(
+    common_name: &str,
+    dns_names: &[String],
+    ip_addresses: &[String],
+) -> Result<CertificateParams, Failed> {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
-    if !request.common_name.is_empty() {
-        params.distinguished_name.push(DnType::CommonName, &request.common_name);
+    if !common_name.is_empty() {
+        params.distinguished_name.push(DnType::CommonName, common_name);
     }
-    for name in &request.dns_names {
+    for name in dns_names {
         let name = name.as_str().try_into().map_err(|error| {
             Failed::invalid(name, format!("{name} is not a valid DNS name: {error}"))
         })?;
         params.subject_alt_names.push(SanType::DnsName(name));
     }
-    for address in &request.ip_addresses {
+    for address in ip_addresses {
         let address: IpAddr = address
             .parse()
             .map_err(|_| Failed::invalid(address, format!("{address} is not an IP address")))?;
@@ -81,7 +86,7 @@ fn key(
         sharing: Sharing::Own(ItemKind::Key),
         is_hashed: false,
     };
-    if ensure::is_own(root, &request.owner, &request.key_path)? {
+    if !request.replaces_key && ensure::is_own(root, &request.owner, &request.key_path)? {
         let existing = bounded::read(&path)
             .ok()
             .map(|key| Secret::new(key.bytes))
@@ -214,6 +219,7 @@ mod tests {
             common_name: "k8s.peer.etcd.internal".to_owned(),
             dns_names: vec!["k8s.peer.etcd.internal".to_owned()],
             ip_addresses: vec!["10.0.1.10".to_owned()],
+            replaces_key: false,
         }
     }
 

@@ -2,5 +2,6 @@
 
 pub(crate) mod ca;
 pub(crate) mod certificate;
+mod credential;
 pub(crate) mod renew;
 pub(crate) mod x509;

@@ -2,13 +2,17 @@
 
 use std::{io, net::IpAddr, os::unix::fs::MetadataExt};
 
-use formats::pki::pem::{self, Pem};
+use formats::pki::{
+    pem::{self, Pem},
+    serial::Serial,
+};
 use rcgen::{KeyPair, PublicKeyData};
 use rustls::pki_types::{PrivateKeyDer, pem::PemObject as _};
 use x509_parser::{
     certificate::X509Certificate, extensions::GeneralName, prelude::FromDer, x509::X509Name,
 };
 
+use super::credential::Credential;
 use crate::{
     files::{bounded, digest, root::Root},
     proto::{CertificateFact, CertificateQuery},
@@ -117,12 +121,21 @@ pub(crate) fn describe(fact: &mut CertificateFact, chain: &[u8], key: Option<&st
     fact.not_after_ms = leaf.validity().not_after.timestamp() * 1000;
     fact.chain_not_after_ms = issuers_expiry_ms(chain, None);
     fact.common_name = common_name(leaf.subject());
+    fact.serial = serial(&leaf).unwrap_or_default();
+    let issuers = blocks[1..].iter().map(|block| X509Certificate::from_der(block.contents()));
+    fact.issuer_serials = issuers.flatten().filter_map(|(_, issuer)| serial(&issuer)).collect();
+    fact.key_fingerprint = digest::bytes(leaf.public_key().raw);
+    fact.has_credential = Credential::of(&leaf).is_some();
     if let Ok(Some(names)) = leaf.subject_alternative_name() {
         (fact.dns_names, fact.ip_addresses, _) = names_of(&names.value.general_names);
     }
     fact.key_matches = key
         .and_then(private_key)
         .is_some_and(|key| key.subject_public_key_info() == leaf.public_key().raw);
+}
+
+fn serial(certificate: &X509Certificate<'_>) -> Option<String> {
+    Some(Serial::from_bytes(certificate.raw_serial())?.to_string())
 }
 
 /// The earliest expiry above the leaf of a PEM chain; 0 if it has no issuers.

@@ -81,7 +81,7 @@ variable "http_gateway" {
 }
 
 variable "certificate_revocation" {
-  description = "Whether members reject revoked client certificates. If null, they do not."
+  description = "Whether members reject revoked certificates. If null, they do."
   type        = bool
   default     = null
 }

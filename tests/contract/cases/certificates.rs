@@ -191,7 +191,8 @@ async fn member_files(site: &Site<'_>, out: &mut Transcript) {
             1,
             item::Item::Revocations(Revocations {
                 cluster: "k8s".to_owned(),
-                serials: vec![serial],
+                serials: vec![format!("{serial:016x}")],
+                is_provisional: false,
             }),
         )
         .await
@@ -199,6 +200,6 @@ async fn member_files(site: &Site<'_>, out: &mut Transcript) {
     }
     assert_eq!(
         formats::pki::revocation::parse(&site.read(1, "/etc/etcd/etcd-k8s-revoked-serials").await),
-        [7, 9].into()
+        [7, 9].map(Into::into).into()
     );
 }

@@ -147,6 +147,7 @@ impl Config {
             ("directory", Value::string("/etc/step-ca")),
             ("port", Value::integer(9000_u16)),
             ("root_fingerprint", Value::string(self.ca.fingerprint())),
+            ("stable_serial_numbers", Value::Bool(true)),
             ("urls", Value::strings([format!("https://{}:9000", self.ca_host)])),
             ("nodes", Value::List(vec![node])),
         ])

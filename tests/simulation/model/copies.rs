@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use formats::{
     backup::{BucketCopy, Catalogue, Lineage, Manifest, NewestPoint, Search, delta},
     name::NodeKey,
+    pki::serial::Serial,
 };
 use node::proto::{DatabaseFact, ReadCopiesRequest, ReadCopiesResponse, failure::Kind};
 
@@ -37,7 +38,7 @@ pub(crate) struct OldDirectory {
     member_ids: Vec<u64>,
     modified_ms: i64,
     /// The copy of the host's revocation list.
-    revoked: Option<BTreeSet<u64>>,
+    revoked: Option<BTreeSet<Serial>>,
 }
 
 impl OldDirectory {
@@ -149,7 +150,7 @@ impl World {
             databases: directories.map(fact).collect(),
             buckets: buckets.collect(),
             has_revocation_list: !lists.is_empty(),
-            revoked: lists.into_iter().flatten().copied().collect(),
+            revoked: lists.into_iter().flatten().map(Serial::to_string).collect(),
             has_built_data: host.staged.as_ref().is_some_and(Staged::is_built),
         }
     }

@@ -92,10 +92,20 @@ pub(crate) fn ensure_item(
             let known = paths.iter().filter_map(|path| host.files.get(path));
             let serials = known
                 .flat_map(|file| revocation::parse(&file.content))
-                .chain(item.serials)
+                .chain(revocation::from_wire(&item.serials))
                 .collect();
-            let file = File::public(revocation::render(&serials));
-            paths.map(|path| host.write(owner, &path, file.clone())).contains(&true)
+            let crl = revocation::render(&serials);
+            let listed = host.files.get(&paths[0]).map(|file| revocation::parse(&file.content));
+            let list = if item.is_provisional {
+                revocation::render(&listed.unwrap_or_default())
+            } else {
+                crl.clone()
+            };
+            let mut is_changed = false;
+            for (path, content) in paths.iter().zip([list, crl.clone(), crl]) {
+                is_changed |= host.write(owner, path, File::public(content));
+            }
+            is_changed
         }
         Item::TokenKey(item) => {
             needs(host, &item.user)?;

@@ -165,7 +165,7 @@ impl Blueprint {
                     "ca_file": format!("{directory}/ca.crt"),
                     "certificate_file": format!("{directory}/client.crt"),
                     "key_file": format!("{directory}/client.key"),
-                    "revoke_on_destroy": self.has(Feature::Revocation),
+                    "revoke_on_destroy": self.has(Feature::Revocation).then_some(true),
                     "forget_unreachable": self.forgets_unreachable,
                     "deletion_protection": false,
                 }),

@@ -178,7 +178,7 @@ impl Run {
             );
         }
         self.check_effects(&plan);
-        self.check_access(&plan);
+        self.check_access(&plan, matches!(outcome, Outcome::Applied));
         Ok(outcome)
     }
 

@@ -1,7 +1,14 @@
 //! Plays the rounds of a script.
 
-use std::{collections::BTreeSet, fmt, mem, sync::MutexGuard, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt, mem,
+    sync::MutexGuard,
+    time::Duration,
+};
 
+use ::model::Value;
+use formats::pki::serial::Serial;
 use tests::random::Random;
 use tokio::time::sleep;
 
@@ -54,7 +61,11 @@ pub(super) struct User {
     pub(super) has_fault_after_readdress: bool,
     /// The users that had access, and the revoked serial numbers, when a member last served.
     pub(super) admitted: BTreeSet<&'static str>,
-    pub(super) revoked: BTreeSet<u64>,
+    pub(super) revoked: BTreeSet<Serial>,
+    /// The certificates of the configured nodes after the last successful apply, and the
+    /// generations of the state that it has left.
+    pub(super) held: BTreeSet<Serial>,
+    pub(super) held_by: BTreeMap<String, Value>,
 }
 
 pub(super) struct Run {

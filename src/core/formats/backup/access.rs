@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::{history::Lineage, listed::Listed, manifest::Manifest};
-use crate::digest::sha256;
-use crate::etcd::identity::ClusterIdentity;
+use crate::{digest::sha256, etcd::identity::ClusterIdentity};
 
 /// The subfolder of a cluster's folder that has the records.
 pub const FOLDER: &str = "access/";
@@ -216,7 +215,7 @@ mod tests {
         let mut files = Vec::new();
         let mut saves = |revision, revoked: &[u64]| {
             let manifest = Manifest {
-                revoked: Some(revoked.iter().copied().collect()),
+                revoked: Some(revoked.iter().copied().map(Into::into).collect()),
                 ..Manifest::draft("k8s", "a", "1", 5000)
             };
             let name = RecordName::next(&files, &manifest, &rules(revision), "k8s-daily", "")?;
@@ -234,7 +233,7 @@ mod tests {
     fn saved(records: &[(&str, Option<&[u64]>)]) -> Vec<RecordName> {
         let mut files = Vec::new();
         for ((history, revoked), revision) in records.iter().zip(2..) {
-            let revoked = revoked.map(|serials| serials.iter().copied().collect());
+            let revoked = revoked.map(|serials| serials.iter().copied().map(Into::into).collect());
             let manifest = Manifest { revoked, ..Manifest::draft("k8s", history, "1", 1000) };
             let name = RecordName::next(&files, &manifest, &rules(revision), "k8s", "");
             files.push(Listed { path: name.expect("a change").path(), size: 1, written_s: 0 });

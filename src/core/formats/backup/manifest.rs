@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::compression::Compression;
+use crate::pki::serial::Serial;
 
 /// The manifest format that this version writes, and the newest that it reads.
 pub const FORMAT: u32 = 2;
@@ -62,7 +63,7 @@ pub struct Manifest {
     pub limits: BTreeMap<String, u64>,
     /// The serial numbers of the revoked certificates. `None` in manifests before 0.4.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub revoked: Option<BTreeSet<u64>>,
+    pub revoked: Option<BTreeSet<Serial>>,
 }
 
 impl Manifest {

@@ -7,3 +7,4 @@ pub mod pem;
 pub mod pin;
 pub mod revocation;
 pub mod role;
+pub mod serial;

@@ -343,6 +343,9 @@ impl Sent for proto::CertificateFact {
         self.chain_error.make_printable();
         self.user.make_printable();
         self.renewal_error.make_printable();
+        self.serial.make_printable();
+        self.issuer_serials.make_printable();
+        self.key_fingerprint.make_printable();
     }
 }
 impl Sent for proto::EtcdFact {
@@ -379,6 +382,7 @@ impl Sent for proto::EtcdAlarm {
 impl Sent for proto::CaFact {
     fn make_printable(&mut self) {
         self.root_trial_error.make_printable();
+        self.renew_endpoint_users.make_printable();
         self.directory.make_printable();
         self.root_fingerprint.make_printable();
         self.error.make_printable();
@@ -570,6 +574,7 @@ impl Sent for proto::PutKeysResponse {
 }
 impl Sent for proto::CreateCertificateRequestResponse {
     fn make_printable(&mut self) {
+        self.key_fingerprint.make_printable();
     }
 }
 impl Sent for proto::InstallCertificateResponse {

@@ -653,8 +653,8 @@ pub struct SnapshotSource {
     #[prost(map = "string, uint64", tag = "5")]
     pub limits: ::std::collections::HashMap<::prost::alloc::string::String, u64>,
     /// The serial numbers in the revocation list of the host that reads the snapshot.
-    #[prost(uint64, repeated, tag = "6")]
-    pub revoked: ::prost::alloc::vec::Vec<u64>,
+    #[prost(string, repeated, tag = "8")]
+    pub revoked: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// The cluster's incarnation, according to that host.
     #[prost(uint32, tag = "7")]
     pub incarnation: u32,
@@ -725,8 +725,8 @@ pub struct ReadCopiesResponse {
     /// all of them.
     #[prost(bool, tag = "3")]
     pub has_revocation_list: bool,
-    #[prost(uint64, repeated, tag = "5")]
-    pub revoked: ::prost::alloc::vec::Vec<u64>,
+    #[prost(string, repeated, tag = "6")]
+    pub revoked: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// Whether an unfinished restore has built data that is ready to be installed.
     #[prost(bool, tag = "4")]
     pub has_built_data: bool,
@@ -877,8 +877,13 @@ pub struct GatewayTrust {
 pub struct Revocations {
     #[prost(string, tag = "1")]
     pub cluster: ::prost::alloc::string::String,
-    #[prost(fixed64, repeated, tag = "2")]
-    pub serials: ::prost::alloc::vec::Vec<u64>,
+    /// In hex.
+    #[prost(string, repeated, tag = "3")]
+    pub serials: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Only the CRL gets them. The list, which a plan compares, follows once the member's connections
+    /// have been closed.
+    #[prost(bool, tag = "4")]
+    pub is_provisional: bool,
 }
 /// A system user; shared between owners.
 #[allow(clippy::all)]
@@ -1519,6 +1524,17 @@ pub struct CertificateFact {
     /// if there are none.
     #[prost(int64, tag = "22")]
     pub chain_not_after_ms: i64,
+    /// The serial numbers of the leaf and of the other certificates in its file, in hex.
+    #[prost(string, tag = "23")]
+    pub serial: ::prost::alloc::string::String,
+    #[prost(string, repeated, tag = "24")]
+    pub issuer_serials: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// SHA-256 (hex) of the leaf's public key.
+    #[prost(string, tag = "25")]
+    pub key_fingerprint: ::prost::alloc::string::String,
+    /// Whether it has a credential with which a renewal keeps the serial number.
+    #[prost(bool, tag = "26")]
+    pub has_credential: bool,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -1629,6 +1645,12 @@ pub struct CaFact {
     /// The error of a test signature with the root key; empty on success, and unset if it is offline.
     #[prost(string, optional, tag = "64")]
     pub root_trial_error: ::core::option::Option<::prost::alloc::string::String>,
+    /// Whether ca.json lacks a provisioner for renewals, or does not match `renew_endpoint_users`.
+    #[prost(bool, tag = "65")]
+    pub has_outdated_provisioners: bool,
+    /// The consumers whose timers may still need /renew, which changes the serial number.
+    #[prost(string, repeated, tag = "66")]
+    pub renew_endpoint_users: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(string, tag = "1")]
     pub directory: ::prost::alloc::string::String,
     #[prost(bool, tag = "2")]
@@ -1910,6 +1932,8 @@ pub struct MaintainRequest {
     pub work: i32,
     #[prost(string, tag = "3")]
     pub version: ::prost::alloc::string::String,
+    #[prost(string, tag = "4")]
+    pub configuration_path: ::prost::alloc::string::String,
 }
 /// Nested message and enum types in `MaintainRequest`.
 pub mod maintain_request {
@@ -1939,6 +1963,8 @@ pub mod maintain_request {
         CancelDowngrade = 3,
         /// Clears the CORRUPT alarm.
         DisarmCorrupt = 4,
+        /// Closes the client connections of the member with `configuration_path`.
+        CloseConnections = 5,
     }
     impl Work {
         /// String value of the enum field names used in the ProtoBuf definition.
@@ -1952,6 +1978,7 @@ pub mod maintain_request {
                 Self::Downgrade => "DOWNGRADE",
                 Self::CancelDowngrade => "CANCEL_DOWNGRADE",
                 Self::DisarmCorrupt => "DISARM_CORRUPT",
+                Self::CloseConnections => "CLOSE_CONNECTIONS",
             }
         }
         /// Creates an enum from field names used in the ProtoBuf definition.
@@ -1962,6 +1989,7 @@ pub mod maintain_request {
                 "DOWNGRADE" => Some(Self::Downgrade),
                 "CANCEL_DOWNGRADE" => Some(Self::CancelDowngrade),
                 "DISARM_CORRUPT" => Some(Self::DisarmCorrupt),
+                "CLOSE_CONNECTIONS" => Some(Self::CloseConnections),
                 _ => None,
             }
         }
@@ -2413,6 +2441,9 @@ pub struct CreateCertificateRequestRequest {
     pub dns_names: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(string, repeated, tag = "9")]
     pub ip_addresses: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Generate a new key even if there is one.
+    #[prost(bool, tag = "10")]
+    pub replaces_key: bool,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2421,6 +2452,9 @@ pub struct CreateCertificateRequestResponse {
     pub csr_pem: ::prost::alloc::string::String,
     #[prost(enumeration = "Outcome", tag = "2")]
     pub key: i32,
+    /// SHA-256 (hex) of the public key.
+    #[prost(string, tag = "3")]
+    pub key_fingerprint: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2567,9 +2601,9 @@ pub struct SignRequest {
     /// With `is_short_lived`: the CSR is a user's, and only its public key counts.
     #[prost(bool, tag = "20")]
     pub ignores_requested_names: bool,
-    /// With `is_short_lived`: the serial number. 0 selects a random one.
-    #[prost(fixed64, tag = "21")]
-    pub serial: u64,
+    /// The serial number in hex, which renewals keep. If it is empty, each gets a random one.
+    #[prost(string, tag = "22")]
+    pub serial: ::prost::alloc::string::String,
 }
 /// An external step-ca that the provider does not manage.
 #[allow(clippy::all)]
@@ -2664,6 +2698,19 @@ pub struct EnterConsumerRequest {
     pub ca_directory: ::prost::alloc::string::String,
     #[prost(message, optional, tag = "2")]
     pub consumer: ::core::option::Option<Consumer>,
+    /// If set, only this is recorded about the consumer.
+    #[prost(message, optional, tag = "3")]
+    pub renew_endpoint: ::core::option::Option<RenewEndpointUse>,
+}
+/// Whether timers need step-ca's /renew, which is disabled once none does.
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RenewEndpointUse {
+    /// The name of a client certificate of the consumer, or empty for its members.
+    #[prost(string, tag = "1")]
+    pub client: ::prost::alloc::string::String,
+    #[prost(bool, tag = "2")]
+    pub is_needed: bool,
 }
 #[allow(clippy::all)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

@@ -18,6 +18,9 @@ pub struct IssuerHandle {
     pub directory: Attr<String>,
     /// Port that step-ca listens on.
     pub port: Attr<i64>,
+    /// `true` if renewals keep the serial number of a certificate, otherwise null.
+    #[tf(optional)]
+    pub stable_serial_numbers: Attr<bool>,
     /// SSH settings of the CA's nodes, through which certificates are requested.
     #[tf(nested)]
     pub nodes: List<IssuerNode>,

@@ -61,19 +61,6 @@ fn refuse_lost_ledger(view: &View, diagnostics: &mut Diagnostics) {
 fn refuse_immutable_changes(view: &View, diagnostics: &mut Diagnostics) {
     let Some(before) = &view.before else { return };
     let desired = &view.desired;
-    if desired.is_revocable && !before.is_revocable {
-        diagnostics
-            .error(
-                Config::REVOKE_ON_DESTROY,
-                "An existing certificate cannot become revocable",
-                "Its earlier certificates have unknown serial numbers, and their holders can \
-                 renew them. Nothing was changed.",
-            )
-            .hint(
-                "Create a second certificate with revoke_on_destroy, and switch the services to \
-                 it.",
-            );
-    }
     let names = [(Common::NAME, before.name.as_str(), desired.name.as_str())].into_iter();
     let paths = before.paths().into_iter().zip(desired.paths());
     let paths = paths.map(|((attribute, old), (_, new))| (attribute, old, new));
@@ -209,18 +196,6 @@ mod tests {
         view.may_hide_deposed = true;
         let diagnostics = Desired::check(Stage::PlanCreation, &view);
         assert!(!diagnostics.has_errors() && diagnostics.0.len() == 1, "{diagnostics:?}");
-    }
-
-    #[test]
-    fn only_a_new_certificate_can_be_revocable() {
-        let revocable = Desired { is_revocable: true, ..desired() };
-        let errors = |before: Desired, after: Desired| {
-            let mut view = View::of(after, observation_of(host(&before)));
-            view.before = Some(before);
-            Desired::check(Stage::PlanChange, &view).0.len()
-        };
-        assert_eq!(errors(desired(), revocable.clone()), 1);
-        assert_eq!(errors(revocable, desired()), 0);
     }
 
     #[test]

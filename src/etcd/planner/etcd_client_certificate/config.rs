@@ -21,8 +21,8 @@ pub(super) const DIRECTORY: &str = "/etc/etcd-client/ssl";
 /// For a certificate that is needed only during a plan or an apply, use the [ephemeral
 /// resource](../ephemeral-resources/client_certificate.md).
 ///
-/// **Note:** Destroying this resource deletes the files. Unless `revoke_on_destroy` is set, the
-/// cluster still accepts a copy of them.
+/// Destroying this resource deletes the files, and revokes the certificates on the cluster's
+/// members.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct Config {
     #[tf(flatten = common())]
@@ -54,8 +54,7 @@ pub struct Config {
     #[tf(optional)]
     pub certificate_lifetime: Attr<String>,
     /// Whether systemd timers on the hosts renew the certificates. If `false`, the plan lists the
-    /// certificates that are due and the apply renews them. Default: `true`, unless
-    /// `revoke_on_destroy` is set.
+    /// certificates that are due and the apply renews them. Default: `true`.
     #[tf(optional)]
     pub renewal_timers: Attr<bool>,
     /// Arbitrary string, such as a date. Changing it reissues the certificates with the same
@@ -63,8 +62,8 @@ pub struct Config {
     #[tf(optional)]
     pub renew_trigger: Attr<String>,
     #[tf(optional, description = revocation::describe(
-        "It can be enabled only at creation, and replaces the renewal timers with renewal by \
-         apply. "
+        "the certificate of a node that leaves, and to the previous one after a change of \
+         `common_name` or `cluster`"
     ))]
     pub revoke_on_destroy: Attr<bool>,
     /// PEM-encoded root certificates to write to `ca_file`. Default: the roots that the cluster

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{AttributeName, Diagnostics};
+use model::{Attr, AttributeName, Diagnostics};
 
 use super::config::{Config, DIRECTORY};
 use crate::{
@@ -14,7 +14,7 @@ use crate::{
     etcd_cluster::is_reserved,
     host::paths,
     name::{Name, NodeKey},
-    pki::{common_name, issuer::Issuer, renewal::read_lifetime, trusted_roots::Roots},
+    pki::{common_name, issuer::Issuer, renewal::read_lifetime, revocation, trusted_roots::Roots},
     system_user,
 };
 
@@ -53,8 +53,8 @@ pub struct Desired {
     pub lifetime_s: u32,
     /// Whether timers on the hosts renew it.
     pub has_timers: bool,
-    /// Whether a destroy revokes it. step-ca then refuses to renew it.
-    pub is_revocable: bool,
+    /// The argument, which [`Desired::revokes`] interprets.
+    pub revoke_on_destroy: Attr<bool>,
     /// A change reissues the certificate.
     pub renew_trigger: Option<String>,
     /// The trusted roots, if they are not only the issuer's root.
@@ -105,7 +105,9 @@ impl Desired {
                 "Set common_name to a name, or remove it.",
             );
         }
-        let is_revocable = read_revocable(config, issuer.is_external(), diagnostics);
+        // An explicit `true` gives up the timers rather than the revocation.
+        let needs_applies = config.revoke_on_destroy.is_true() && !issuer.keeps_serials;
+        check_revocable(config, &issuer, diagnostics);
         let key_mode = read_mode(config.key_mode.as_deref(), diagnostics);
         let common_name =
             common_name::read(config.common_name.as_deref(), &cluster.name, diagnostics);
@@ -133,8 +135,8 @@ impl Desired {
             common_name,
             sans: config.sans.to_vec(),
             lifetime_s: lifetime_s?,
-            has_timers: config.renewal_timers.cloned().unwrap_or(!is_revocable),
-            is_revocable,
+            has_timers: config.renewal_timers.cloned().unwrap_or(!needs_applies),
+            revoke_on_destroy: config.revoke_on_destroy.clone(),
             renew_trigger: config.renew_trigger.cloned(),
             trusted_roots,
             replaced: Vec::new(),
@@ -145,6 +147,17 @@ impl Desired {
             is_changed: false,
             record: String::new(),
         })
+    }
+
+    /// Whether the certificates that are withdrawn get revoked.
+    pub fn revokes(&self) -> bool {
+        revocation::is_enabled(&self.revoke_on_destroy)
+    }
+
+    /// Whether the provider chooses the serial numbers. If the CA would not keep them, it refuses
+    /// to renew the certificates.
+    pub fn has_stable_serials(&self) -> bool {
+        self.issuer.keeps_serials || self.revoke_on_destroy.is_true()
     }
 
     /// Its paths, each with the attribute that sets it.
@@ -163,7 +176,6 @@ impl Config {
         let mut diagnostics = Diagnostics::new();
         read_name(self, &mut diagnostics);
         read_owner(self, &mut diagnostics);
-        read_revocable(self, false, &mut diagnostics);
         read_mode(self.key_mode.as_deref(), &mut diagnostics);
         check_sans(self, &mut diagnostics);
         let paths = self.paths().into_iter();
@@ -211,21 +223,29 @@ fn check_sans(config: &Config, diagnostics: &mut Diagnostics) {
     }
 }
 
-fn read_revocable(config: &Config, is_external: bool, diagnostics: &mut Diagnostics) -> bool {
-    let is_revocable = config.revoke_on_destroy.is_true();
-    let why = "step-ca would renew a stolen copy under a serial number that cannot be revoked.";
-    if is_revocable && is_external {
-        let summary = "revoke_on_destroy requires an etcd_step_ca";
-        diagnostics.error(Config::REVOKE_ON_DESTROY, summary, format!("The external {why}"));
+/// Refuses a promise of revocation that the CA cannot keep.
+fn check_revocable(config: &Config, issuer: &Issuer, diagnostics: &mut Diagnostics) {
+    if !config.revoke_on_destroy.is_true() || issuer.keeps_serials {
+        return;
     }
-    if is_revocable && config.renewal_timers.is_true() {
-        diagnostics.error(
-            Config::RENEWAL_TIMERS,
-            "A revocable certificate cannot have renewal timers",
-            format!("Otherwise {why} Remove renewal_timers; an apply reissues it when it is due."),
-        );
+    let why = "would renew a stolen copy under a serial number that cannot be revoked.";
+    if issuer.is_external() {
+        diagnostics
+            .error(
+                Config::REVOKE_ON_DESTROY,
+                "revoke_on_destroy = true requires an etcd_step_ca",
+                format!("The external step-ca {why}"),
+            )
+            .hint("Remove revoke_on_destroy. A destroy then revokes the observed certificates.");
+    } else if config.renewal_timers.is_true() {
+        diagnostics
+            .error(
+                Config::RENEWAL_TIMERS,
+                "The CA cannot renew a revocable certificate yet",
+                format!("CA {} {why}", issuer.name),
+            )
+            .hint("Apply this release of the provider to the CA and to the cluster first.");
     }
-    is_revocable
 }
 
 fn read_mode(text: Option<&str>, diagnostics: &mut Diagnostics) -> Option<u32> {
@@ -278,7 +298,7 @@ fn check_unit(unit: &str, diagnostics: &mut Diagnostics) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_client_certificate::fixture::{config, validate};
+    use crate::etcd_client_certificate::fixture::{config, desired, validate};
 
     fn summaries(change: impl Fn(&mut Config)) -> Vec<String> {
         let mut config = config();
@@ -307,12 +327,22 @@ mod tests {
     }
 
     #[test]
-    fn a_revocable_certificate_has_no_timers() {
-        let found = summaries(|config| {
-            config.revoke_on_destroy = true.into();
-            config.renewal_timers = true.into();
-        });
-        assert_eq!(found, ["A revocable certificate cannot have renewal timers"]);
+    fn timers_renew_a_revocable_certificate_only_if_the_ca_keeps_its_number() {
+        let read = |keeps_serials, revokes: Option<bool>, timers: Option<bool>| {
+            let mut config = config();
+            (config.revoke_on_destroy, config.renewal_timers) = (revokes.into(), timers.into());
+            let issuer = Issuer { keeps_serials, ..crate::fixture::issuer() };
+            let cluster = desired().cluster;
+            let read =
+                Desired::read(&config, cluster, issuer, Roots::default(), &mut Diagnostics::new());
+            read.map(|read| [read.revokes(), read.has_stable_serials(), read.has_timers])
+        };
+        assert_eq!(read(true, None, None), Some([true; 3]));
+        assert_eq!(read(true, Some(true), Some(true)), Some([true; 3]));
+        assert_eq!(read(true, Some(false), None), Some([false, true, true]));
+        assert_eq!(read(false, None, None), Some([true, false, true]));
+        assert_eq!(read(false, Some(true), None), Some([true, true, false]));
+        assert_eq!(read(false, Some(true), Some(true)), None);
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use super::{
     desired::Desired,
     findings::{findings, is_valid},
+    withdrawal::withdrawn,
 };
 use crate::{
     lifecycle::{
@@ -40,6 +41,10 @@ pub(super) fn diagnose(desired: &Desired, observed: &Observed) -> Diagnosis {
             invalid.push(label);
         }
         problems.extend(drift.into_iter().map(|sentence| Problem::drift(kind, sentence)));
+    }
+    if !withdrawn(desired, observed).is_empty() {
+        let sentence = "a certificate that no node has any more is not revoked".to_owned();
+        problems.push(Problem::drift(ProblemKind::Drift, sentence));
     }
     Diagnosis::new(problems, status(&invalid, &unobserved))
 }

@@ -27,7 +27,7 @@ pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Ve
     let node = key.clone();
     let mut found = Vec::new();
     let roots = roots_cause(desired, host);
-    let certificate = certificate_cause(desired, host);
+    let certificate = certificate_cause(desired, key, host);
     let is_resumed = has_stopped_path_unit(desired, host);
     let is_due = roots.is_some() || certificate.is_some() || is_resumed;
     let reloaded = if is_due { desired.reload_unit.clone() } else { None };
@@ -105,6 +105,12 @@ fn is_recorded(desired: &Desired, host: &HostFacts) -> bool {
     })
 }
 
+/// The certificate on a host, unless its service may still be using an earlier one.
+pub(super) fn settled<'a>(desired: &Desired, host: &'a HostFacts) -> Option<&'a CertificateFact> {
+    let is_current = is_valid(desired, host) && !has_stopped_path_unit(desired, host);
+    fact(desired, host).filter(|fact| is_current && fact.common_name == desired.common_name)
+}
+
 /// Whether the cluster would accept this host's certificate now.
 pub(super) fn is_valid(desired: &Desired, host: &HostFacts) -> bool {
     fact(desired, host).is_some_and(|fact| {
@@ -121,7 +127,7 @@ fn fact<'a>(desired: &Desired, host: &'a HostFacts) -> Option<&'a CertificateFac
 }
 
 /// Why the certificate must be reissued.
-fn certificate_cause(desired: &Desired, host: &HostFacts) -> Option<Cause> {
+fn certificate_cause(desired: &Desired, node: &NodeKey, host: &HostFacts) -> Option<Cause> {
     let path = &desired.certificate_file;
     let key = &desired.key_file;
     let Some(fact) = fact(desired, host) else {
@@ -129,9 +135,12 @@ fn certificate_cause(desired: &Desired, host: &HostFacts) -> Option<Cause> {
     };
     let expected = subject(desired);
     let sans = fact.dns_names.iter().chain(&fact.ip_addresses);
+    let has_own_serial = fact.serial.is_some_and(|serial| serial.is_for_node(&desired.id, node));
     let is_outdated = split_sans(sans.cloned()) != (expected.dns_names, expected.ip_addresses)
         || fact.common_name != expected.common_name
         || has_other_lifetime(fact, desired.lifetime_s)
+        || (desired.issuer.keeps_serials && !fact.has_credential)
+        || (desired.has_stable_serials() && !has_own_serial)
         || desired.replaced.contains(&fact.fingerprint);
     let group = host.files.get(key).map(|file| &file.group);
     let managed =

@@ -1,5 +1,6 @@
 //! Test fixtures: a client certificate's configuration, and the facts that an apply leaves.
 
+use formats::pki::serial::Serial;
 use model::{Diagnostic, Diagnostics};
 
 use super::{
@@ -85,6 +86,9 @@ pub(super) fn host(desired: &Desired) -> HostFacts {
         key_matches: true,
         key_mode: desired.key_mode,
         key_user: desired.user.clone(),
+        serial: Some(Serial::for_node(&desired.id, &key("1"), 1)),
+        key_fingerprint: "key".to_owned(),
+        has_credential: true,
         ..CertificateFact::default()
     };
     host.certificates =

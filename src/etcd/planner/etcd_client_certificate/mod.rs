@@ -11,6 +11,7 @@ mod install;
 mod plan;
 mod resource;
 mod step;
+pub mod withdrawal;
 
 pub use checks::View;
 pub use config::Config;

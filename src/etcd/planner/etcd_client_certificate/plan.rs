@@ -6,7 +6,10 @@ use super::{
     findings::{findings, has_reloaded},
     step::Step,
 };
-use crate::{lifecycle::finding, observation::observed::Observed};
+use crate::{
+    lifecycle::{finding, on_hosts::OnHostsExt as _},
+    observation::observed::Observed,
+};
 
 /// The ordered steps from `observed` to `desired`, and the blockers.
 pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) {
@@ -22,9 +25,7 @@ pub fn renewing(view: &View) -> Desired {
         desired.renew_trigger.is_some() && before.renew_trigger != desired.renew_trigger;
     // The refresh has verified the certificates against the previous CA.
     let has_other_ca = before.issuer.fingerprint != desired.issuer.fingerprint;
-    // Timers cannot renew a revocable certificate.
-    let becomes_renewable = before.is_revocable && !desired.is_revocable;
-    if is_triggered || has_other_ca || becomes_renewable {
+    if is_triggered || has_other_ca {
         let present = desired
             .nodes
             .keys()
@@ -32,6 +33,14 @@ pub fn renewing(view: &View) -> Desired {
             .filter(|host| !has_reloaded(&desired, host))
             .filter_map(|host| host.certificates.get(&desired.certificate_file));
         desired.replaced = present.map(|fact| fact.fingerprint.clone()).collect();
+    }
+    // What a returning host still has may have been revoked when it left.
+    for key in desired.joining(before) {
+        let host = view.observed.host(&key);
+        let present = host.and_then(|host| host.certificates.get(&desired.certificate_file));
+        desired
+            .replaced
+            .extend(present.filter(|fact| fact.present).map(|fact| fact.fingerprint.clone()));
     }
     desired
 }
@@ -62,7 +71,7 @@ mod tests {
     use super::*;
     use crate::{
         etcd_client_certificate::fixture::{desired, host, observation_of},
-        lifecycle::on_hosts::{OnHosts as _, OnHostsExt as _, View},
+        lifecycle::on_hosts::{OnHosts as _, View},
         name::NodeKey,
     };
 

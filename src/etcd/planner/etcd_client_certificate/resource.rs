@@ -9,6 +9,7 @@ use super::{
     desired::Desired,
     diagnose::diagnose,
     plan::{plan, renewing},
+    withdrawal,
 };
 use crate::{
     config::node::Node,
@@ -22,6 +23,7 @@ use crate::{
     },
     name::{Name, NodeKey},
     observation::observed::Observed,
+    pki::issuer::Issuer,
 };
 
 impl OnHosts for Desired {
@@ -57,15 +59,21 @@ impl OnHosts for Desired {
         let nodes = self.nodes.iter().map(|(key, node)| format!("{key}={}", node.host));
         let nodes: Vec<String> = nodes.collect();
         let paths = self.paths().map(|(_, path)| path);
-        // A renewable certificate of an unfinished creation must not be kept as a revocable one.
-        let revocable = if self.is_revocable { " revocable" } else { "" };
         let paths = paths.join(" ");
         let nodes = nodes.join(" ");
-        sha256(format!("{} {paths} {nodes}{revocable}", self.name).as_bytes())
+        sha256(format!("{} {paths} {nodes}", self.name).as_bytes())
     }
 
     fn settings(&self) -> Self {
-        Self { id: String::new(), record: String::new(), is_changed: false, ..self.clone() }
+        // An upgrade of the CA only asks for a repair, and revocation affects no host.
+        Self {
+            id: String::new(),
+            record: String::new(),
+            is_changed: false,
+            issuer: Issuer { keeps_serials: false, ..self.issuer.clone() },
+            revoke_on_destroy: false.into(),
+            ..self.clone()
+        }
     }
 
     fn announce_creation(&self, (): &()) -> Vec<String> {
@@ -88,7 +96,14 @@ impl OnHosts for Desired {
 
     fn forecast(view: &View) -> Forecast {
         let (steps, blocked) = plan(&renewing(view), &with_new_hosts(view));
-        Forecast::of(&steps, if view.is_repair() { Vec::new() } else { blocked })
+        let mut forecast =
+            Forecast::of(&steps, if view.is_repair() { Vec::new() } else { blocked });
+        withdrawal::announce(view, &mut forecast);
+        forecast
+    }
+
+    fn check_destroy(&self, known: &Observed) -> Diagnostics {
+        withdrawal::check_destroy(self, known)
     }
 
     fn diagnose(&self, observed: &Observed) -> Diagnosis {

@@ -3,11 +3,16 @@
 use std::collections::BTreeMap;
 
 use formats::{
-    pki::role::Role,
+    pki::{
+        revocation::{copy_path, crl_path, list_path},
+        role::Role,
+        serial::Serial,
+    },
     unit_state::{ActiveState, LoadState, UnitFileState},
 };
 use model::{Diagnostic, Diagnostics};
 
+pub(crate) use crate::fixture::{issuer, key};
 use crate::{
     config::common::Common,
     etcd_cluster::{
@@ -20,6 +25,7 @@ use crate::{
             certificate::{CERTIFICATE_MODE, subject},
             compaction, defragmentation,
             files::{InitialState, files, fingerprint},
+            revocation::revocation_timer,
         },
         spec::config::Config,
         state::{
@@ -45,11 +51,8 @@ use crate::{
         observed::Observed,
     },
     pki::trusted_roots::Roots,
-    release::{archive::Project, binaries::binary_directories},
-    release::{checksums::Archives, version},
+    release::{archive::Project, binaries::binary_directories, checksums::Archives, version},
 };
-
-pub(crate) use crate::fixture::{issuer, key};
 
 /// The creation time of everything, in milliseconds.
 pub(crate) const CREATED_MS: i64 = 1_790_000_000_000;
@@ -209,9 +212,16 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: InitialState) -> HostFacts {
             key_user: desired.user.clone(),
             mode: CERTIFICATE_MODE,
             user: desired.user.clone(),
+            serial: Some(Serial::for_node(&desired.id, key, role as u32)),
+            key_fingerprint: format!("{role} key of {key}"),
+            has_credential: true,
             ..CertificateFact::default()
         };
         certificates.insert(format!("{stem}.crt"), fact);
+    }
+    units.extend(revocation_timer(desired).map(|timer| (timer, unit(true, ""))));
+    for path in [list_path, crl_path, copy_path].iter().filter(|_| desired.checks_revocation) {
+        files.insert(path(&desired.name), file("", 0o644, "root", "root"));
     }
     units.extend(compaction::timer(desired).map(|timer| (timer, unit(true, ""))));
     if desired.defragmentation_hour.is_some() {
@@ -228,6 +238,7 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: InitialState) -> HostFacts {
     let manifest = {
         let noted = NotedFields {
             started_with: fingerprint(desired, key, node),
+            checks_revocation: desired.checks_revocation,
             bootstrapped: existing,
             ..NotedFields::default()
         };

@@ -118,6 +118,7 @@ fn broken_rule(evidence: Evidence<'_>, step: &Step) -> Option<&'static str> {
         | Step::Adopt { .. }
         | Step::RetireJob { .. }
         | Step::AwaitHealthy { .. }
+        | Step::Revoke { .. }
         | Step::FinishBootstrap { .. }
         | Step::ClaimCreation { .. } => None,
     }

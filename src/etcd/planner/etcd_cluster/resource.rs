@@ -144,7 +144,9 @@ impl OnHosts for Desired {
         }
         let note = "keep the users and roles of the snapshot, because the saved ones are unusable";
         let note = answers.lacks_saved_rules.then(|| note.to_owned());
-        announce_creation(self).into_iter().chain(note).collect()
+        let revocation = (self.checks_revocation && self.change.predecessor.is_some())
+            .then(|| "revoke the certificates of the lost members".to_owned());
+        announce_creation(self).into_iter().chain(note).chain(revocation).collect()
     }
 
     fn check(stage: Stage, view: &View) -> Diagnostics {

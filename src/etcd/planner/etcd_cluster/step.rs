@@ -186,6 +186,9 @@ pub enum Step {
         /// `None` until the member has been added.
         member_id: Option<u64>,
     },
+    /// Adds the withdrawn certificates to the revocation lists, and closes the client connections
+    /// of one member after the other.
+    Revoke { nodes: Vec<NodeKey> },
     /// Removes the journal entry of a completed creation.
     ClaimCreation { node: NodeKey },
 }
@@ -211,6 +214,7 @@ impl Step {
             | Self::StartMembers { .. }
             | Self::AwaitHealthy { .. }
             | Self::SetOldDataAside { .. }
+            | Self::Revoke { .. }
             | Self::RestoreMembers { stops: false, .. } => Class::Waits,
             Self::Defragment { .. }
             | Self::Compact { .. }
@@ -271,6 +275,7 @@ impl Step {
             | Self::RemoveOldMember { .. }
             | Self::RestoreMembers { .. }
             | Self::SetOldDataAside { .. }
+            | Self::Revoke { .. }
             | Self::StartMembers { .. }
             | Self::AwaitHealthy { .. }
             | Self::Reconnect { .. }

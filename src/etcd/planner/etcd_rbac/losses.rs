@@ -32,22 +32,32 @@ pub fn warn(
     let losses = losses(before, after, steps);
     if !losses.is_empty() {
         let lines: Vec<String> = losses.iter().map(|loss| format!("  - {loss}")).collect();
-        diagnostics
-            .warning(
-                Path::NONE,
-                format!("{what}: clients will lose access"),
-                // etcd authorises a watch only when it is created (`recvLoop` in `v3rpc/watch.go`).
-                format!(
-                    "{}\nOpen watches continue to receive new values until their clients \
-                     reconnect.",
-                    lines.join("\n")
-                ),
-            )
-            .hint(
-                "To end them, change restart_trigger of the etcd_cluster in a later apply, which \
-                 restarts the members one at a time.",
-            );
+        let summary = format!("{what}: clients will lose access");
+        diagnostics.warning(Path::NONE, summary, lines.join("\n"));
     }
+}
+
+/// The step that follows a change which [`ends_reading`].
+pub const CLOSE_CONNECTIONS: &str = "close the client connections of one member at a time, \
+    which ends the watches that are no longer allowed; clients reconnect";
+
+/// Whether a watch that is open may no longer be allowed. etcd authorises a watch only when it is
+/// created (`recvLoop` in `v3rpc/watch.go`).
+pub fn ends_reading(before: &Rules, after: &Rules, steps: &[Step]) -> bool {
+    let changes_password =
+        |step: &Step| matches!(step, Step::SetPassword { .. } | Step::RemovePassword { .. });
+    let reads_less = |user: &String| {
+        let kept = permissions(user, after);
+        let mut readable = permissions(user, before);
+        readable.retain(|permission| permission.access.includes(Access::Read));
+        !is_administrator(user, after)
+            && (is_administrator(user, before)
+                || readable.iter().any(|lost| !covers(&kept, Access::Read, &lost.keys)))
+    };
+    after.is_enabled
+        && (!before.is_enabled
+            || steps.iter().any(changes_password)
+            || before.users.keys().any(reads_less))
 }
 
 fn losses(before: &Rules, after: &Rules, steps: &[Step]) -> Vec<String> {
@@ -173,16 +183,21 @@ mod tests {
     }
 
     #[test]
-    fn a_loss_of_access_says_how_to_end_open_watches() {
-        let after = desired(&["a: read=/a/"], &["app:"]).rules;
-        for before in [Rules::default(), desired(&["a: read=/a/"], &["app: a"]).rules] {
-            let mut diagnostics = Diagnostics::default();
-            warn("", &before, &after, &[], &mut diagnostics);
-            let detail = &diagnostics.0[0].detail();
-            assert!(
-                detail.contains("Open watches continue") && detail.contains("restart_trigger"),
-                "{detail}"
-            );
-        }
+    fn only_a_loss_of_read_access_ends_the_open_watches() {
+        let before = desired(&["a: readwrite=/a/"], &["app: a"]).rules;
+        let ends = |roles: &[&str], users: &[&str]| {
+            ends_reading(&before, &desired(roles, users).rules, &[])
+        };
+        assert!(!ends(&["a: read=/a/"], &["app: a"]));
+        assert!(!ends(&["b: read=/"], &["app: b", "other: b"]));
+        assert!(!ends(&[], &["app: root"]));
+        assert!(ends(&["a: write=/a/"], &["app: a"]));
+        assert!(ends(&["a: readwrite=/a/b"], &["app: a"]));
+        assert!(ends(&["a: readwrite=/a/"], &["app:"]));
+        assert!(ends(&[], &[]));
+        assert!(ends_reading(&Rules::default(), &before, &[]), "authentication is enabled");
+        assert!(!ends_reading(&before, &Rules::default(), &[]), "authentication is disabled");
+        let new_password = Step::SetPassword { user: "app".to_owned() };
+        assert!(ends_reading(&before, &before, &[new_password]));
     }
 }

@@ -19,7 +19,7 @@ pub use checks::{
 };
 pub use config::{Config, PermissionConfig, RoleConfig, RoleNames, UserConfig};
 pub use desired::{Desired, Versions};
-pub use losses::warn;
+pub use losses::{CLOSE_CONNECTIONS, ends_reading, warn};
 pub use plan::{drift, plan, unobservable_steps};
 pub use rules::{Access, Keys, Permission, Rules};
 pub use step::Step;

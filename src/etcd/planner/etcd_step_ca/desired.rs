@@ -4,6 +4,11 @@ use std::collections::BTreeMap;
 
 use model::{AttributeName, Diagnostics};
 
+use super::{
+    config::Config,
+    names,
+    origin::{Certificates, Origin},
+};
 use crate::{
     config::{
         address,
@@ -21,12 +26,6 @@ use crate::{
     },
     release::checksums::Archives,
     system_user,
-};
-
-use super::{
-    config::Config,
-    names,
-    origin::{Certificates, Origin},
 };
 
 /// The input of every decision about a CA.
@@ -186,6 +185,7 @@ impl Desired {
             fingerprint: self.root_fingerprint.clone(),
             directory: names::directory(self.instance.as_ref()),
             port: self.port,
+            keeps_serials: true,
         }
     }
 

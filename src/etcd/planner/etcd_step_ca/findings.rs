@@ -88,10 +88,12 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
         .is_none_or(|manifest| manifest.started_with != desired.configuration_hash());
     // `ca.json` contains the provisioner's public key.
     let is_incomplete = files == Files::Intact
-        && host
-            .ca
-            .as_ref()
-            .is_some_and(|ca| ca.lacks_provisioner_key || ca.lacks_name || ca.has_extra_roots);
+        && host.ca.as_ref().is_some_and(|ca| {
+            ca.lacks_provisioner_key
+                || ca.lacks_name
+                || ca.has_extra_roots
+                || ca.has_outdated_provisioners
+        });
 
     let intermediate = if is_copy { None } else { intermediate(desired, key, host, files) };
     let reconfigured = changed
@@ -202,6 +204,9 @@ fn configuration_fault(
         )),
         Files::Intact if ca.is_some_and(|ca| ca.has_extra_roots) => {
             Some(format!("{directory}/{ROOT} has further certificates, which step-ca would trust"))
+        }
+        Files::Intact if ca.is_some_and(|ca| ca.has_outdated_provisioners) => {
+            Some(format!("the provisioners for renewals in {configuration} are outdated"))
         }
         Files::Intact | Files::NotCreated | Files::Lost => None,
     }

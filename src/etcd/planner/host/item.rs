@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use formats::pki::serial::Serial;
+
 use crate::{host::rendered_file::RenderedFile, name::Name};
 
 /// One managed object on a host. Paths are absolute.
@@ -56,7 +58,9 @@ pub enum Item {
     /// A cluster's revocation list and its CRL, with these serial numbers added.
     Revocations {
         cluster: Name,
-        serials: BTreeSet<u64>,
+        serials: BTreeSet<Serial>,
+        /// Only the CRL gets them, because the member's connections have yet to be closed.
+        is_provisional: bool,
     },
     /// A file that must not exist.
     Absent(String),

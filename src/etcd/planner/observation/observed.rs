@@ -5,7 +5,7 @@ use std::{
     ops::RangeInclusive,
 };
 
-use formats::pki::revocation;
+use formats::pki::{revocation, serial::Serial};
 use planning::private_state::{self, TooNew};
 use serde::{Deserialize, Serialize};
 
@@ -15,6 +15,7 @@ use crate::{
     observation::{
         facts::{Fact, HostFacts},
         generation::Digests,
+        holdings::{Holding, Holdings},
     },
 };
 
@@ -32,7 +33,13 @@ pub struct Observed {
     /// The serial numbers that earlier observations found revoked. They are kept here so that they
     /// survive when every host is replaced.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    revoked: BTreeSet<u64>,
+    revoked: BTreeSet<Serial>,
+    /// The certificates that the nodes have had, and that are not known to be revoked.
+    #[serde(default, skip_serializing_if = "Holdings::is_empty")]
+    pub holdings: Holdings,
+    /// For a client certificate: whether its cluster can be destroyed while its hosts are down.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_cluster_disposable: bool,
     /// The triggers of completed restores that the observed hosts no longer record, for example
     /// because they were reinstalled.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -102,11 +109,51 @@ impl Observed {
     /// that it has used.
     #[must_use]
     pub fn succeeding(mut self, before: &Self) -> Self {
-        self.revoked.extend(before.revoked());
+        self = self.with_certificates_of(before);
+        self.is_cluster_disposable |= before.is_cluster_disposable;
         if before.restored_revision() > self.restored_revision() {
             self.restored_revision = before.restored_revision();
         }
         self
+    }
+
+    /// Adds the revocations and the certificates that another observation knows of.
+    #[must_use]
+    pub fn with_certificates_of(mut self, other: &Self) -> Self {
+        self.revoked.extend(other.revoked());
+        self.holdings.extend(other.holdings.iter().cloned());
+        for (key, fact) in other.hosts.iter().chain(&self.hosts) {
+            if let Fact::Known(host) = fact {
+                self.holdings.observe(key, host);
+            }
+        }
+        let listed = self.revoked_on_hosts();
+        self.holdings.retain(|holding| {
+            let may_be_in_use = matches!(self.hosts.get(&holding.node), Some(Fact::Unknown(_)));
+            may_be_in_use || !listed.contains(&holding.serial)
+        });
+        self
+    }
+
+    /// Drops the holdings, and the facts from which they would be derived again.
+    pub fn forget_certificates(&mut self) {
+        self.holdings = Holdings::default();
+        for fact in self.hosts.values_mut() {
+            if let Fact::Known(host) = fact {
+                host.certificates.clear();
+            }
+        }
+    }
+
+    /// Whether the timer of one of these nodes may need step-ca's `/renew`.
+    pub fn needs_renew_endpoint<'a>(&self, mut nodes: impl Iterator<Item = &'a NodeKey>) -> bool {
+        nodes.any(|key| match self.host(key) {
+            Some(host) => {
+                let mut own = host.certificates.values().filter_map(|fact| Holding::of(key, fact));
+                own.any(|holding| holding.serial.is_random())
+            }
+            None => !self.holdings.has_stable_serial(key),
+        })
     }
 
     /// The highest revision at which a restore is known to have started the cluster.
@@ -131,13 +178,13 @@ impl Observed {
 
     /// Adds serial numbers that are known to be revoked.
     #[must_use]
-    pub fn with_revoked(mut self, serials: &BTreeSet<u64>) -> Self {
+    pub fn with_revoked(mut self, serials: &BTreeSet<Serial>) -> Self {
         self.revoked.extend(serials);
         self
     }
 
     /// The serial numbers in the revocation lists of the observed hosts, and of their data disks.
-    fn revoked_on_hosts(&self) -> BTreeSet<u64> {
+    fn revoked_on_hosts(&self) -> BTreeSet<Serial> {
         let hosts = self.hosts.values().filter_map(Fact::known);
         let on_disks = hosts.clone().filter_map(|host| host.copies.as_ref()?.revoked.as_ref());
         let files = hosts.flat_map(|host| &host.files);
@@ -147,7 +194,7 @@ impl Observed {
     }
 
     /// Every serial number that is known to be revoked.
-    pub fn revoked(&self) -> BTreeSet<u64> {
+    pub fn revoked(&self) -> BTreeSet<Serial> {
         &self.revoked | &self.revoked_on_hosts()
     }
 
@@ -176,6 +223,11 @@ impl Observed {
     /// Whether both remember the same machine IDs for unobserved nodes.
     pub(crate) fn remembers_same_machines(&self, other: &Self) -> bool {
         self.machines == other.machines
+    }
+
+    /// Whether both know the same for a later revocation.
+    pub fn remembers_same_certificates(&self, other: &Self) -> bool {
+        self.holdings == other.holdings && self.is_cluster_disposable == other.is_cluster_disposable
     }
 
     /// Encodes the facts as private state.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use formats::pki::serial::Serial;
 use model::{Diagnostics, Path};
 
 use super::name_constraints::NameConstraints;
@@ -13,6 +14,7 @@ pub struct Certificate {
     pub pem: String,
     /// SHA-256 of its DER encoding, in hex.
     pub fingerprint: String,
+    pub serial: Option<Serial>,
     /// The subject, for messages.
     pub subject: String,
     /// The subject in DER, which is how Go matches a certificate to its issuer.

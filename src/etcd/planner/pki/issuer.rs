@@ -1,8 +1,7 @@
 //! The issuer: a cluster's reference to its CA, and the files about it on the cluster's hosts.
 
-pub use formats::pki::issuer::{IssuerFile, is_reserved_ca_name, reserved_ca_name};
-
 use formats::endpoint::Endpoint;
+pub use formats::pki::issuer::{IssuerFile, is_reserved_ca_name, reserved_ca_name};
 
 use crate::{
     config::address, host::rendered_file::RenderedFile, name::Name, observation::facts::HostFacts,
@@ -22,6 +21,9 @@ pub struct Issuer {
     pub directory: String,
     /// Port of its API.
     pub port: u16,
+    /// Whether it renews certificates under their serial numbers (ADR 24). An external CA does not,
+    /// and neither does one whose state has not applied this release.
+    pub keeps_serials: bool,
 }
 
 /// File name suffix of the root certificate of a CA.
@@ -106,6 +108,7 @@ mod tests {
             fingerprint: Some("f00d".to_owned()),
             directory: "/etc/step-ca".to_owned(),
             port: 9000,
+            keeps_serials: true,
         };
         let mut host = HostFacts::default();
         assert!(!issuer.has_moved(&host), "a missing file is reported elsewhere");

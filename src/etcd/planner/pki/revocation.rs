@@ -1,24 +1,32 @@
-//! Decides whether a revocation has reached enough members for a destroy to proceed.
+//! Decides whether the revocation of a client certificate has reached enough members.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use formats::{
     etcd::{configuration::Configuration, quorum::Quorum},
-    pki::revocation::{OPTION, list_path},
+    pki::{
+        revocation::{OPTIONS, list_path, to_wire},
+        serial::Serial,
+    },
 };
-use model::{AttributeName, Diagnostics};
+use model::{Attr, AttributeName, Diagnostics};
 
 use crate::name::Name;
 
-/// The attribute that asks for a revocation, in every resource that has it.
+/// The attribute that controls revocation, in every resource that has it.
 pub const ATTRIBUTE: AttributeName = AttributeName::new("revoke_on_destroy");
 
-/// The description of [`ATTRIBUTE`], with a `note` before the default.
-pub(crate) fn describe(note: &str) -> String {
+/// Whether a resource with this value of [`ATTRIBUTE`] revokes.
+pub fn is_enabled(attribute: &Attr<bool>) -> bool {
+    attribute.known() != Some(&false)
+}
+
+/// The description of [`ATTRIBUTE`]. `others` names the other changes that revoke.
+pub(crate) fn describe(others: &str) -> String {
     format!(
-        "Whether destroying this resource \
-         [revokes](../guides/certificates.md#revoke-client-certificates) every certificate that \
-         it has issued. The cluster must set `certificate_revocation`. {note}Default: `false`."
+        "Whether destroying or replacing this resource \
+         [revokes](../guides/certificates.md#revoke-certificates) every certificate that it has \
+         issued. It also applies to {others}. Default: `true`."
     )
 }
 
@@ -38,8 +46,7 @@ pub enum Delivery {
 impl Delivery {
     /// The result on a host whose list was updated, and whose member has this configuration file.
     pub fn recorded(configuration: &str) -> Self {
-        let option = format!("{}.{}", OPTION.0, OPTION.1);
-        if Configuration::parse(configuration).get(&option).is_some() {
+        if Configuration::parse(configuration).get(OPTIONS[0]).is_some() {
             Self::Enforced
         } else {
             Self::Ignored
@@ -48,11 +55,13 @@ impl Delivery {
 }
 
 /// The errors and warnings about the deliveries, by host. A majority must have the revocation, so
-/// that it survives every loss that the cluster survives.
+/// that it survives every loss that the cluster survives. That is not demanded of a cluster which
+/// `is_disposable`, because the revocation would block its destroy.
 pub fn check_deliveries(
     cluster: &Name,
-    serial: u64,
+    serials: &BTreeSet<Serial>,
     deliveries: &BTreeMap<String, Delivery>,
+    is_disposable: bool,
 ) -> Diagnostics {
     let hosts = |expected: &Delivery| -> Vec<&str> {
         let found = deliveries.iter().filter(|(_, found)| *found == expected);
@@ -66,63 +75,53 @@ pub fn check_deliveries(
     let enforced = hosts(&Delivery::Enforced);
     let ignored = hosts(&Delivery::Ignored);
     let absent = hosts(&Delivery::NoMember);
-    let instead = "To destroy it without revoking it, apply revoke_on_destroy = false first.";
+    let by_hand = format!(
+        "Unless the cluster is destroyed, add these lines to {} on a current member's host, and \
+         apply the cluster:\n  {}",
+        list_path(cluster),
+        to_wire(serials).join("\n  ")
+    );
     let mut diagnostics = Diagnostics::default();
-    if !absent.is_empty() {
+    if !ignored.is_empty() {
         diagnostics
             .warning(
                 ATTRIBUTE,
-                format!("The revocation found no member of cluster {cluster} on some hosts"),
+                format!("Cluster {cluster} does not check for revoked certificates yet"),
                 format!(
-                    "Serial number {serial:016x} was not revoked on {}. If the members have moved \
-                     to other hosts, they may still accept the certificate.",
-                    absent.join(", ")
-                ),
-            )
-            .hint(format!(
-                "Unless the cluster was destroyed, add the line {serial:016x} to {} on a current \
-                 member's host, and apply the cluster.",
-                list_path(cluster)
-            ));
-    }
-    if !ignored.is_empty() {
-        diagnostics
-            .error(
-                ATTRIBUTE,
-                format!("Cluster {cluster} does not check for revoked certificates"),
-                format!(
-                    "The members on {} still accept the certificate, which stays in the state.",
+                    "The revocation is stored, but the members on {} still accept the certificate.",
                     ignored.join(", ")
                 ),
             )
-            .hint(format!(
-                "Apply certificate_revocation = true to the cluster, and destroy the certificate \
-                 again. {instead}"
-            ));
-    } else if absent.len() == deliveries.len() {
-        // The cluster may have been destroyed, which must not block this destroy.
-    } else if !Quorum::of(deliveries.len()).is_met_by(enforced.len()) {
-        let no_member = absent.iter().map(|host| format!("{host}: no member"));
-        let missed: Vec<String> = failed.iter().cloned().chain(no_member).collect();
-        diagnostics
-            .error(
+            .hint(
+                "They reject it once they have been restarted with certificate_revocation enabled.",
+            );
+    }
+    let no_member = absent.iter().map(|host| format!("{host}: no member"));
+    let missed = failed.iter().cloned().chain(no_member).collect::<Vec<_>>().join("; ");
+    if Quorum::of(deliveries.len()).is_met_by(enforced.len() + ignored.len()) {
+        if !missed.is_empty() {
+            diagnostics.warning(
                 ATTRIBUTE,
-                format!("The revocation did not reach a majority of cluster {cluster}"),
-                format!("{}. The certificate stays in the state.", missed.join("; ")),
-            )
-            .hint(format!(
-                "Destroy it again when those hosts are reachable. If the members have changed, \
-                 first apply the certificate with the cluster's current `cluster` value. {instead}"
-            ));
-    } else if !failed.is_empty() {
-        diagnostics.warning(
-            ATTRIBUTE,
-            format!("The revocation did not reach every member of cluster {cluster}"),
-            format!(
-                "{}. Those members accept the certificate until the next apply of the cluster \
-                 that reaches them.",
-                failed.join("; ")
-            ),
+                format!("The revocation did not reach every member of cluster {cluster}"),
+                format!(
+                    "{missed}. Those members accept the certificate until the next apply of the \
+                     cluster that reaches them."
+                ),
+            );
+        }
+        return diagnostics;
+    }
+    let summary = format!("The revocation did not reach a majority of cluster {cluster}");
+    // A cluster that is on none of its hosts may have been destroyed.
+    if is_disposable || absent.len() == deliveries.len() {
+        let detail = format!("{missed}. The members may still accept the certificate.");
+        diagnostics.warning(ATTRIBUTE, summary, detail).hint(by_hand);
+    } else {
+        let detail = format!("{missed}. The certificate stays in the state.");
+        diagnostics.error(ATTRIBUTE, summary, detail).hint(
+            "Apply again when those hosts are reachable. If the members have changed or are lost, \
+             keep the certificate until the cluster's apply is complete. To go on without \
+             revoking it, apply revoke_on_destroy = false first.",
         );
     }
     diagnostics
@@ -139,30 +138,34 @@ mod tests {
     fn errors(deliveries: [Delivery; 3]) -> Vec<bool> {
         let hosts = ["a", "b", "c"].map(str::to_owned);
         let cluster = Name::parse("k8s").expect("a name");
-        let diagnostics =
-            check_deliveries(&cluster, 1, &hosts.into_iter().zip(deliveries).collect());
+        let diagnostics = check_deliveries(
+            &cluster,
+            &[1.into()].into(),
+            &hosts.into_iter().zip(deliveries).collect(),
+            false,
+        );
         diagnostics.0.iter().map(model::Diagnostic::is_error).collect()
     }
 
     #[test]
-    fn a_destroy_needs_a_majority_that_enforces_the_revocation() {
+    fn a_destroy_needs_a_majority_that_stores_the_revocation() {
         let down = || Delivery::Failed("connection timed out".to_owned());
         assert_eq!(errors([Enforced, Enforced, Enforced]), [true; 0]);
         assert_eq!(errors([NoMember, NoMember, NoMember]), [false]);
         assert_eq!(errors([Enforced, Enforced, NoMember]), [false]);
-        assert_eq!(errors([Enforced, NoMember, NoMember]), [false, true]);
-        assert_eq!(errors([Enforced, NoMember, down()]), [false, true]);
+        assert_eq!(errors([Enforced, NoMember, NoMember]), [true]);
+        assert_eq!(errors([Enforced, NoMember, down()]), [true]);
         assert_eq!(errors([Enforced, Enforced, down()]), [false]);
         assert_eq!(errors([Enforced, down(), down()]), [true]);
-        assert_eq!(errors([Enforced, Enforced, Ignored]), [true]);
+        assert_eq!(errors([Enforced, Enforced, Ignored]), [false]);
     }
 
     #[test]
-    fn a_host_without_a_member_is_reported_with_the_serial_number() {
+    fn a_cluster_that_may_be_destroyed_gets_a_warning_with_the_serial_number() {
         let cluster = Name::parse("k8s").expect("a name");
-        let diagnostics =
-            check_deliveries(&cluster, 255, &BTreeMap::from([("a".to_owned(), NoMember)]));
-        let detail = &diagnostics.0[0].detail();
-        assert!(detail.starts_with("Serial number 00000000000000ff was not revoked on a."));
+        let down = BTreeMap::from([("a".to_owned(), Delivery::Failed("timed out".to_owned()))]);
+        let diagnostics = check_deliveries(&cluster, &[255.into()].into(), &down, true);
+        assert!(!diagnostics.has_errors());
+        assert!(diagnostics.0[0].detail().ends_with("\n  00000000000000ff"));
     }
 }

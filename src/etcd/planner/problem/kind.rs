@@ -193,6 +193,19 @@ kinds! {
         "A renewal has failed",
         "Read the journal of the renewal's unit.",
         Rules(&["EtcdCertificateRenewalFails"]);
+    RenewalUnrestricted(Warning, Problems):
+        "A withdrawn certificate can be renewed under a new serial number",
+        "Apply this release to the named resources while all of their hosts are up. For one that \
+         has it, change renew_trigger.",
+        NEEDS_CONFIGURATION;
+    RevocationDeferred(Warning, Problems):
+        "Members accept revoked certificates until they are restarted",
+        "When a restart is acceptable, change restart_trigger and apply.",
+        NEEDS_CONFIGURATION;
+    RevocationListFull(Warning, Problems):
+        "The revocation list has no room for the certificates of a former member",
+        "Rotate the CA, which invalidates all of its certificates.",
+        NEEDS_CONFIGURATION;
     KeptCertificateExpires(Warning, Problems):
         "A certificate of the previous tool expires soon",
         "Complete the takeover.",

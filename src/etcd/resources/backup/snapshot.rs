@@ -259,7 +259,7 @@ fn draft(cluster: &Cluster, source: SnapshotSource) -> Manifest {
         // The size determines the part size of the upload.
         size: source.size.min(MAX_BYTES),
         limits: source.limits.into_iter().collect(),
-        revoked: Some(source.revoked.into_iter().collect()),
+        revoked: Some(formats::pki::revocation::from_wire(&source.revoked)),
         has_quorum: Some(true),
         ..Manifest::draft(cluster.name.as_str(), &history, &source.node, now_ms())
     }

@@ -43,6 +43,7 @@ pub(crate) fn value(
         provisioner: provisioner.into(),
         directory: issuer.directory.as_str().into(),
         port: i64::from(issuer.port).into(),
+        stable_serial_numbers: issuer.keeps_serials.then_some(true).into(),
         nodes: nodes.collect(),
     }
 }
@@ -76,6 +77,7 @@ pub(crate) fn anonymous() -> Issuer {
         fingerprint: None,
         directory: String::new(),
         port: 0,
+        keeps_serials: false,
     }
 }
 
@@ -150,6 +152,7 @@ fn parse(handle: &IssuerHandle) -> Option<Handle> {
             .map(|text| fingerprint(&text).unwrap_or(text)),
         directory,
         port,
+        keeps_serials: !is_external && handle.stable_serial_numbers.is_true(),
     };
     Some(Handle { issuer, nodes })
 }

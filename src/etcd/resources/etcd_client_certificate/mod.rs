@@ -3,8 +3,10 @@
 mod config;
 mod ephemeral;
 mod reload;
+mod withdraw;
 mod work;
 
+pub(crate) use ephemeral::EphemeralCertificate;
 use futures::future::BoxFuture;
 use host::proto::{CertificateQuery, ObserveRequest};
 use model::{Attr, Diagnostics, Model as _};
@@ -27,14 +29,11 @@ use tf_plugin::provider::Change;
 use crate::{
     context::Context,
     on_hosts::{
-        Hosted, Job, Read, ResourceType, RunResult, Steps, Target, check_joining, import,
-        remove_from_hosts, run_steps,
+        Hosted, Job, Read, ResourceType, RunResult, Steps, Target, check_joining, import, run_steps,
     },
     pki::revocation,
     remote::requests::file_queries,
 };
-
-pub(crate) use ephemeral::EphemeralCertificate;
 
 pub(crate) struct EtcdClientCertificate;
 
@@ -44,9 +43,13 @@ impl Hosted for Config {
     }
 
     fn check(config: &Self, _archives: &Archives) -> Diagnostics {
-        let mut diagnostics = config.check_cluster();
-        diagnostics.extend(revocation::check_cluster(&config.revoke_on_destroy, &config.cluster));
-        diagnostics
+        config.check_cluster()
+    }
+
+    /// It must be possible to turn off the revocation while all hosts are down.
+    fn copy_settings(&mut self, from: &Self) {
+        self.common.copy_settings(&from.common);
+        self.revoke_on_destroy.clone_from(&from.revoke_on_destroy);
     }
 
     fn check_removal(state: &Self) -> Diagnostics {
@@ -128,21 +131,26 @@ impl ResourceType for EtcdClientCertificate {
         })
     }
 
-    /// Revokes first, because a compromised host may no longer be reachable.
+    fn after_refresh(context: &Context, state: &Config, observed: &mut Observed) {
+        observed.is_cluster_disposable =
+            context.is_disposable(&state.cluster.or_default().id.or_default());
+    }
+
+    fn after_update<'a>(
+        target: &'a Target<Desired>,
+        change: &'a Change<Config>,
+        before: &'a Observed,
+        observed: &'a mut Observed,
+    ) -> BoxFuture<'a, Diagnostics> {
+        Box::pin(withdraw::after_update(target, change, before, observed))
+    }
+
     fn remove<'a>(
         target: &'a Target<Desired>,
         state: &'a Config,
+        known: &'a Observed,
     ) -> BoxFuture<'a, Result<Diagnostics, Diagnostics>> {
-        Box::pin(async move {
-            let context = target.hosts.context();
-            let on_destroy = &state.revoke_on_destroy;
-            let revoked =
-                revocation::revoke(context, on_destroy, &state.cluster, &state.common.id).await?;
-            remove_from_hosts::<Self>(target, state, revoked).await.map_err(|mut failure| {
-                failure.extend(revocation::warn_already_revoked(on_destroy));
-                failure
-            })
-        })
+        Box::pin(withdraw::remove(target, state, known))
     }
 }
 

@@ -2,9 +2,10 @@
 
 use host::proto::{Consumer, control_unit_request::Verb};
 use planner::{
-    etcd_client_certificate::{Manifest, installed, path_unit, subject, units},
+    etcd_client_certificate::{Cluster, Desired, Manifest, installed, path_unit, subject, units},
     lifecycle::on_hosts::OnHostsExt as _,
     name::NodeKey,
+    observation::holdings::Holding,
 };
 use runtime::{diagnostics::HostError, executor::Ensure};
 
@@ -54,6 +55,12 @@ pub(super) async fn install(
     Ok(Ensure::Updated)
 }
 
+/// The cluster under whose name the CA knows the certificate.
+pub(super) fn consumer(desired: &Desired) -> Consumer {
+    let Cluster { name, id, .. } = &desired.cluster;
+    Consumer { name: name.to_string(), id: id.clone(), ..Consumer::default() }
+}
+
 /// Generates the key and has the CA sign the certificate.
 pub(super) async fn issue(
     job: &Job<'_, EtcdClientCertificate>,
@@ -61,6 +68,8 @@ pub(super) async fn issue(
 ) -> Result<Ensure, HostError> {
     let config = job.config;
     let desired = job.desired;
+    let host = job.view.observed.host(key);
+    let present = host.and_then(|host| host.certificates.get(&desired.certificate_file));
     let order = Order {
         owner: (desired.owner(), &desired.id),
         path: desired.certificate_file.clone(),
@@ -72,12 +81,10 @@ pub(super) async fn issue(
         lifetime_s: desired.lifetime_s,
         issuer: &desired.issuer,
         // The CA issues a cluster's names only to the consumer with that cluster's ID.
-        consumer: Consumer {
-            name: desired.cluster.name.to_string(),
-            id: desired.cluster.id.clone(),
-            ..Consumer::default()
-        },
-        serial: if desired.is_revocable { planner::revocation::serial(&desired.id) } else { None },
+        consumer: consumer(desired),
+        has_stable_serial: desired.has_stable_serials(),
+        current: present.and_then(|fact| Holding::of(key, fact)),
+        replaces_key: job.view.joining.contains(key) && present.is_some_and(|fact| fact.present),
         external_ca: Provisioner::of(
             &desired.issuer,
             &config.cluster.member(|cluster| &cluster.issuer),

@@ -92,12 +92,14 @@ pub(super) fn order<'a>(
         lifetime_s: desired.certificate_lifetime_s,
         issuer: &desired.issuer,
         consumer: consumer(desired),
-        serial: None,
+        has_stable_serial: desired.issuer.keeps_serials,
+        current: None,
+        replaces_key: false,
         external_ca: None,
     }
 }
 
-fn consumer(desired: &Desired) -> Consumer {
+pub(super) fn consumer(desired: &Desired) -> Consumer {
     Consumer {
         name: desired.name.to_string(),
         id: desired.id.clone(),
@@ -112,6 +114,7 @@ pub(super) async fn register_again(ca: &Hosts, desired: &Desired) -> Diagnostics
         let request = EnterConsumerRequest {
             ca_directory: desired.issuer.directory.clone(),
             consumer: Some(consumer(desired)),
+            renew_endpoint: None,
         };
         ca.call(key, "EnterConsumer", rpc!(enter_consumer, request))
     });

@@ -18,13 +18,13 @@ mod takeover;
 pub(crate) mod unused;
 mod work;
 
-pub(crate) use observe::member as member_query;
-
 use std::{sync::Arc, time::Duration};
 
+pub(crate) use abandoned::{has_left, is_abandoned, is_being_created, remove_unfinished};
 use futures::future::BoxFuture;
 use host::proto::{ObserveRequest, RecordedCalls};
 use model::{Attr, Diagnostics};
+pub(crate) use observe::{member as member_query, old_member_requests, store_old_members};
 use planner::{
     etcd_cluster::{
         Answers, Config, Desired, View, backup_to_restore, copies::has_unmanaged_data, incarnation,
@@ -38,19 +38,16 @@ use planner::{
 use runtime::{diagnostics::HostError, executor::Limits};
 use tf_plugin::provider::Change;
 
-pub(crate) use abandoned::{has_left, is_abandoned, is_being_created, remove_unfinished};
-pub(crate) use observe::{old_member_requests, store_old_members};
-
 use crate::{
     config::issuer_handle,
     context::Context,
     on_hosts::{
-        Event, Hosted, Job, Observer, Read, ResourceType, RunResult, Target, leave_command,
-        remove_from_hosts,
+        Event, Hosted, Job, Observer, Read, ResourceType, RunResult, Target,
+        deletion::is_protected, leave_command, remove_from_hosts,
     },
-    remote::facts::Facts,
     remote::{
         copies::{self, Buckets},
+        facts::Facts,
         hosts::Hosts,
     },
     restore,
@@ -301,6 +298,7 @@ impl ResourceType for EtcdCluster {
     fn remove<'a>(
         target: &'a Target<Desired>,
         state: &'a Config,
+        _known: &'a Observed,
     ) -> BoxFuture<'a, Result<Diagnostics, Diagnostics>> {
         Box::pin(async move {
             let warnings = if target.desired.is_migrating() {
@@ -311,6 +309,22 @@ impl ResourceType for EtcdCluster {
             };
             remove_from_hosts::<Self>(target, state, warnings).await
         })
+    }
+
+    fn after_refresh(context: &Context, state: &Config, _observed: &mut Observed) {
+        let common = &state.common;
+        if !is_protected(&common.deletion_protection) && common.forget_unreachable.is_true() {
+            context.note_disposable(&common.id.or_default());
+        }
+    }
+
+    fn after_update<'a>(
+        target: &'a Target<Desired>,
+        change: &'a Change<Config>,
+        before: &'a Observed,
+        observed: &'a mut Observed,
+    ) -> BoxFuture<'a, Diagnostics> {
+        Box::pin(registration::report_renewals(target, change, before, observed))
     }
 
     fn notify<'a>(

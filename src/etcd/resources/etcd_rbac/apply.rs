@@ -8,8 +8,8 @@ use futures::future::BoxFuture;
 use model::{Diagnostic, Diagnostics};
 use planner::{
     etcd_rbac::{
-        Config, Desired, Rules, Step, check_announced, check_cluster_version, needs_all_members,
-        plan, unobservable_steps,
+        Config, Desired, Rules, Step, check_announced, check_cluster_version, ends_reading,
+        needs_all_members, plan, unobservable_steps,
     },
     name::NodeKey,
 };
@@ -43,7 +43,9 @@ pub(super) struct Progress {
     rounds: usize,
     last_failure: String,
     /// The rules as last observed.
-    rules: Rules,
+    pub(super) rules: Rules,
+    /// Whether the steps have taken read access away, as they may after a restore.
+    pub(super) has_ended_reading: bool,
 }
 
 /// A step, for the member that reported the rules.
@@ -104,6 +106,7 @@ impl Work for Run<'_> {
                 self.check(&differences).await.map_err(Failure::Permanent)?;
             }
             let mut progress = lock_ignoring_poison(&self.progress);
+            progress.has_ended_reading |= ends_reading(&observed.rules, &self.desired.rules, &[]);
             progress.rules = observed.rules;
             progress.rounds += 1;
             progress.waves += 1;
@@ -146,8 +149,8 @@ impl Work for Run<'_> {
 }
 
 impl Run<'_> {
-    /// Performs steps until none is left, and returns the rules as last observed.
-    pub(super) async fn converge(&self, limit: Duration) -> Result<Rules, Diagnostics> {
+    /// Performs steps until none is left.
+    pub(super) async fn converge(&self, limit: Duration) -> Result<Progress, Diagnostics> {
         let stop = &self.members.hosts.context().stop;
         let limits = Limits { timeout: limit, stop: stop.subscribe() };
         // The executor does not abort an observation, at the deadline or when it is canceled.
@@ -158,7 +161,7 @@ impl Run<'_> {
         };
         let progress = mem::take(&mut *lock_ignoring_poison(&self.progress));
         let why = match result {
-            Some(Ok(_)) => return Ok(progress.rules),
+            Some(Ok(_)) => return Ok(progress),
             _ if *stop.borrow() => "was cancelled".to_owned(),
             Some(Err(
                 Error::Observe(Failure::Permanent(diagnostics))

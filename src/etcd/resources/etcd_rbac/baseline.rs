@@ -1,7 +1,7 @@
 //! What a plan assumes about the cluster, from the prior state and the last refresh.
 
 use model::Diagnostics;
-use planner::etcd_rbac::{Config, Desired, Rules, Step, Versions, plan};
+use planner::etcd_rbac::{Config, Desired, Rules, Step, Versions, ends_reading, plan};
 use serde_json::{Value as Json, json};
 use tf_plugin::provider::Change;
 
@@ -18,6 +18,8 @@ pub(super) struct Baseline {
     pub(super) rules: Rules,
     /// The versions of the passwords that were last set.
     pub(super) applied: Versions,
+    /// The rules in the prior state. An interrupted apply may have replaced them in etcd already.
+    configured: Rules,
 }
 
 impl Baseline {
@@ -31,7 +33,8 @@ impl Baseline {
         Self {
             is_creation: false,
             is_restored,
-            rules: load(&change.private).unwrap_or(before.rules),
+            rules: load(&change.private).unwrap_or_else(|| before.rules.clone()),
+            configured: before.rules,
             applied: before.password_versions,
         }
     }
@@ -39,6 +42,12 @@ impl Baseline {
     /// The steps that the plan announces.
     pub(super) fn steps(&self, desired: &Desired) -> Vec<Step> {
         plan(desired, &self.rules, &self.applied)
+    }
+
+    /// Whether the plan announces that connections are closed.
+    pub(super) fn closes_connections(&self, desired: &Desired) -> bool {
+        let steps = self.steps(desired);
+        [&self.rules, &self.configured].iter().any(|was| ends_reading(was, &desired.rules, &steps))
     }
 }
 

@@ -22,7 +22,10 @@ use crate::{
     backup::access,
     config::cluster_handle,
     context::Context,
-    remote::hosts::{Hosts, observe_hosts},
+    remote::{
+        connections,
+        hosts::{Hosts, observe_hosts},
+    },
 };
 
 /// The timeout of one request to etcd. It allows for an election, and for hashing a password.
@@ -98,6 +101,14 @@ impl Members {
     pub(super) async fn save(&self) -> Diagnostics {
         access::save(&self.hosts, self.hosts.keys().collect(), &self.cluster.name, &self.cluster.id)
             .await
+    }
+
+    /// Returns warnings about the members whose connections stay open.
+    pub(super) async fn close_connections(&self) -> Diagnostics {
+        let members = self.cluster.members.iter();
+        let members = members.filter(|(key, _)| self.hosts.keys().any(|known| known == *key));
+        let paths = members.map(|(key, member)| (key, member.configuration_file.clone()));
+        connections::close(&self.hosts, paths.collect()).await
     }
 
     /// Checks that every member's host authenticates as root.

@@ -11,8 +11,8 @@ use model::{Attr, Diagnostic, Diagnostics, Model as _, Path, Schema, field::Fiel
 use planner::{
     config::timeouts::Operation,
     etcd_rbac::{
-        Config, Desired, check_administrator, check_announced, check_cluster_version,
-        check_password_only, drift, plan, warn,
+        CLOSE_CONNECTIONS, Config, Desired, check_administrator, check_announced,
+        check_cluster_version, check_password_only, drift, plan, warn,
     },
 };
 use runtime::{
@@ -125,6 +125,8 @@ impl Resource<Config> for EtcdRbac {
                         (baseline.is_restored && !baseline.is_creation)
                             .then(|| AFTER_RESTORE.to_owned()),
                     );
+                    let closes = baseline.closes_connections(desired);
+                    steps.extend(closes.then(|| CLOSE_CONNECTIONS.to_owned()));
                     self.check(&change, &baseline, desired, &mut diagnostics).await;
                 }
                 None if self.has_no_clients(&change.config) => {}
@@ -301,7 +303,9 @@ impl EtcdRbac {
             .map_err(crate::secrets_hint::add)?;
         let mut private = change.private.clone();
         let mut warnings = Diagnostics::new();
-        if baseline.is_creation || baseline.is_restored || !baseline.steps(&desired).is_empty() {
+        let closes = baseline.closes_connections(&desired);
+        let has_steps = closes || !baseline.steps(&desired).is_empty();
+        if baseline.is_creation || baseline.is_restored || has_steps {
             let run = Run {
                 members: Members::of(&ready(&self.0.get())?, &change.planned)?,
                 desired: &desired,
@@ -309,9 +313,13 @@ impl EtcdRbac {
                 config: &change.config,
                 progress: Mutex::default(),
             };
-            private =
-                store(&Box::pin(run.converge(change.planned.timeouts.limit(operation))).await?);
-            warnings = run.members.save().await;
+            let converged =
+                Box::pin(run.converge(change.planned.timeouts.limit(operation))).await?;
+            private = store(&converged.rules);
+            if closes || converged.has_ended_reading {
+                warnings.extend(run.members.close_connections().await);
+            }
+            warnings.extend(run.members.save().await);
         }
         Ok(Outcome::new(change.planned.clone(), private, warnings))
     }

@@ -4,12 +4,14 @@ mod csr;
 
 use std::sync::Arc;
 
+use formats::pki::serial::Serial;
 use futures::future::BoxFuture;
 use host::proto::SignRequest;
 use model::{Diagnostic, Diagnostics, Model as _, Schema};
 use planner::{
     etcd_signed_certificate::{Config, Issued, READY, Schedule},
     name::Name,
+    pki::revocation::is_enabled,
 };
 use runtime::{diagnostics, session::new_id, setup::ready};
 use tf_plugin::provider::{Change, Current, Outcome, Plan, Resource};
@@ -57,10 +59,15 @@ fn order(config: &Config) -> Result<Order, Diagnostics> {
 }
 
 impl EtcdSignedCertificate {
-    async fn issue(&self, mut state: Config) -> Result<Outcome<Config>, Diagnostics> {
+    /// Without `serial`, the certificate gets a new number.
+    async fn issue(
+        &self,
+        mut state: Config,
+        serial: Option<Serial>,
+    ) -> Result<Outcome<Config>, Diagnostics> {
         let Order { cluster, ca, mut request } = order(&state)?;
         let id = state.id.cloned().unwrap_or_else(new_id);
-        request.serial = planner::revocation::serial(&id).unwrap_or_default();
+        request.serial = serial.map_or_else(new_id, |serial| serial.to_string());
         let failed = |why: &str, hint: &str| {
             let summary = format!("Cannot sign a client certificate for cluster {cluster}");
 
@@ -99,6 +106,38 @@ impl EtcdSignedCertificate {
         };
         Ok(Outcome::new(state, Vec::new(), Diagnostics::new()))
     }
+
+    /// Reissues the certificate under its number. With other names, it gets a new number, and the
+    /// previous one is revoked.
+    async fn reissue(&self, change: &Change<Config>) -> Result<Outcome<Config>, Diagnostics> {
+        let Change { prior, planned, .. } = change;
+        if !withdraws(change) {
+            return self.issue(planned.clone(), serial(prior)).await;
+        }
+        let mut outcome = self.issue(planned.clone(), None).await?;
+        // The previous certificate is valid only for the previous cluster, which may be gone.
+        let has_other_cluster =
+            prior.cluster.or_default().client_name != planned.cluster.or_default().client_name;
+        let cluster = if has_other_cluster { &prior.cluster } else { &planned.cluster };
+        let (context, serials) = (ready(&self.0.get())?, serial(prior).into_iter().collect());
+        outcome.diagnostics =
+            revocation::revoke(&context, cluster, serials, has_other_cluster).await?;
+        Ok(outcome)
+    }
+}
+
+/// The private state while the cluster can be destroyed with its hosts down.
+const DISPOSABLE: &[u8] = br#"{"is_cluster_disposable":true}"#;
+
+/// The serial number of the certificate in a state, and of all earlier ones with its names.
+fn serial(state: &Config) -> Option<Serial> {
+    let chain = ca_certificate::parse(&state.issued.certificate.or_default(), "");
+    let of_certificate = chain.and_then(|chain| chain.first()?.serial);
+    of_certificate.or_else(|| Serial::parse(state.id.as_deref()?))
+}
+
+fn withdraws(change: &Change<Config>) -> bool {
+    is_enabled(&change.planned.revoke_on_destroy) && change.planned.is_renamed(&change.prior)
 }
 
 impl Resource<Config> for EtcdSignedCertificate {
@@ -130,6 +169,9 @@ impl Resource<Config> for EtcdSignedCertificate {
                 expires_at: issued.expires_at.or_default(),
             };
             issued.status = schedule.status(now_ms()).into();
+            let cluster = current.state.cluster.or_default().id.or_default();
+            let is_disposable = ready(&self.0.get()).is_ok_and(|run| run.is_disposable(&cluster));
+            current.private = if is_disposable { DISPOSABLE.to_vec() } else { Vec::new() };
             Outcome::unchanged(current, Diagnostics::new())
         })
     }
@@ -150,7 +192,14 @@ impl Resource<Config> for EtcdSignedCertificate {
             let is_known = config.unknown_inputs().is_empty();
             let refused = is_known.then(|| order(config).err()).flatten();
             let mut found = refused.unwrap_or_default();
-            found.extend(revocation::check_cluster(&config.revoke_on_destroy, &config.cluster));
+            if withdraws(&change) {
+                found.warning(
+                    Config::COMMON_NAME,
+                    "The previous certificate will be revoked",
+                    "Its holder is rejected until it has loaded the new certificate. The cluster \
+                     closes its client connections, and other clients reconnect.",
+                );
+            }
             Plan {
                 planned: change.planned,
                 private: change.private,
@@ -162,7 +211,7 @@ impl Resource<Config> for EtcdSignedCertificate {
 
     fn create(&self, change: Change<Config>) -> BoxFuture<'_, Outcome<Config>> {
         Box::pin(async move {
-            let result = self.issue(change.planned).await;
+            let result = self.issue(change.planned, None).await;
             result.unwrap_or_else(Outcome::absent)
         })
     }
@@ -172,7 +221,7 @@ impl Resource<Config> for EtcdSignedCertificate {
             if change.planned.to_value().is_wholly_known() {
                 return Outcome::new(change.planned, Vec::new(), Diagnostics::new());
             }
-            let result = self.issue(change.planned).await;
+            let result = self.reissue(&change).await;
             result.unwrap_or_else(|diagnostics| Outcome::new(change.prior, Vec::new(), diagnostics))
         })
     }
@@ -187,19 +236,16 @@ impl Resource<Config> for EtcdSignedCertificate {
     fn delete(&self, current: Current<Config>) -> BoxFuture<'_, Outcome<Config>> {
         Box::pin(async move {
             let state = &current.state;
-            let result = match ready(&self.0.get()) {
-                Ok(context) => {
-                    revocation::revoke(
-                        &context,
-                        &state.revoke_on_destroy,
-                        &state.cluster,
-                        &state.id,
-                    )
-                    .await
-                }
-                Err(diagnostics) => Err(diagnostics),
+            if !is_enabled(&state.revoke_on_destroy) {
+                return Outcome::absent(Diagnostics::new());
+            }
+            let revoked = async {
+                let (context, serials) =
+                    (ready(&self.0.get())?, serial(state).into_iter().collect());
+                let is_disposable = current.private == DISPOSABLE;
+                revocation::revoke(&context, &state.cluster, serials, is_disposable).await
             };
-            match result {
+            match revoked.await {
                 Ok(warnings) => Outcome::absent(warnings),
                 Err(errors) => Outcome::unchanged(current, errors),
             }

@@ -107,7 +107,7 @@ impl ResourceType for EtcdStepCa {
     }
 
     /// A different root is never adopted.
-    fn set_observed(state: &mut Config, desired: &Desired, observed: &Observed, _: Observer) {
+    fn set_observed(state: &mut Config, desired: &Desired, observed: &Observed, by: Observer) {
         // The active node may not have received the keys from another node yet.
         let keys = std::iter::once(&desired.active).chain(desired.nodes.keys());
         let hosts = keys.filter_map(|key| observed.host(key)?.ca.as_ref());
@@ -124,7 +124,16 @@ impl ResourceType for EtcdStepCa {
             }
             let desired =
                 Desired { root_fingerprint: Some(ca.root_fingerprint.clone()), ..desired.clone() };
+            // Consumers must not rely on the new provisioners before an apply has added them.
+            let keeps_serials = match (by, state.issuer.known()) {
+                (Observer::Apply { .. }, _) => true,
+                (Observer::Refresh, Some(issuer)) => issuer.stable_serial_numbers.is_true(),
+                (Observer::Refresh, None) => !ca.has_outdated_provisioners,
+            };
             Self::set_derived(state, Some(&desired));
+            if let Some(issuer) = state.issuer.known_mut() {
+                issuer.stable_serial_numbers = keeps_serials.then_some(true).into();
+            }
         }
     }
 
@@ -197,6 +206,7 @@ impl ResourceType for EtcdStepCa {
     fn remove<'a>(
         target: &'a Target<Desired>,
         state: &'a Config,
+        _known: &'a Observed,
     ) -> BoxFuture<'a, Result<Diagnostics, Diagnostics>> {
         Box::pin(async move {
             let warnings = consumers::release(target.hosts.context(), target).await?;

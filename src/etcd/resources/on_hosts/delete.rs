@@ -88,7 +88,7 @@ async fn try_delete<K: ResourceType>(
     if age_diagnostics.has_errors() {
         return Err(age_diagnostics);
     }
-    let mut diagnostics = K::remove(&target, state).await?;
+    let mut diagnostics = K::remove(&target, state, &Observed::stored(&current.private)).await?;
     diagnostics.extend(K::notify(&target, Event::Removed).await);
     Ok(diagnostics)
 }

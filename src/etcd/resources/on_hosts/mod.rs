@@ -34,8 +34,12 @@ use std::{
     time::Duration,
 };
 
+pub(crate) use attributes::Hosted;
+pub(crate) use delete::remove_from_hosts;
+use formats::mutex::lock_ignoring_poison;
 use futures::future::BoxFuture;
 use host::proto::{ObserveRequest, RecordedCalls};
+pub(crate) use joining::check_joining;
 use model::{Diagnostic, Diagnostics, Model, Schema};
 use planner::{
     consent::Consent,
@@ -46,7 +50,7 @@ use planner::{
         problems,
     },
     name::NodeKey,
-    observation::{facts::Fact, observed::Observed},
+    observation::{facts::Fact, holdings::Holding, observed::Observed},
     release::checksums::Archives,
 };
 use runtime::{
@@ -54,13 +58,9 @@ use runtime::{
     diagnostics::HostError,
     executor::{self, Ensure, Limits, Work},
 };
-use tf_plugin::provider::{Change, Current, Identity, Import, Outcome, Plan, Resource};
-
-pub(crate) use attributes::Hosted;
-pub(crate) use delete::remove_from_hosts;
-pub(crate) use joining::check_joining;
 pub(crate) use steps::{Steps, run_steps};
 pub(crate) use target::{Read, Target};
+use tf_plugin::provider::{Change, Current, Identity, Import, Outcome, Plan, Resource};
 
 use crate::{
     clock::now_ms,
@@ -187,6 +187,21 @@ pub(crate) trait ResourceType: Sized + Send + Sync + 'static {
         Box::pin(async move { false })
     }
 
+    /// Passes what a refresh knows on to the resources that depend on this one, or takes it from
+    /// them.
+    fn after_refresh(_context: &Context, _state: &Self::Config, _observed: &mut Observed) {}
+
+    /// Settles what becomes of the certificates after the steps of an update. `before` has the
+    /// facts of its start. `observed` has those of its end, and all that is known of certificates.
+    fn after_update<'a>(
+        _target: &'a Target<Self::Desired>,
+        _change: &'a Change<Self::Config>,
+        _before: &'a Observed,
+        _observed: &'a mut Observed,
+    ) -> BoxFuture<'a, Diagnostics> {
+        Box::pin(async move { Diagnostics::new() })
+    }
+
     /// Checks a planned removal.
     fn plan_removal<'a>(
         _context: &'a Arc<Context>,
@@ -200,6 +215,7 @@ pub(crate) trait ResourceType: Sized + Send + Sync + 'static {
     fn remove<'a>(
         target: &'a Target<Self::Desired>,
         state: &'a Self::Config,
+        _known: &'a Observed,
     ) -> BoxFuture<'a, Result<Diagnostics, Diagnostics>> {
         Box::pin(remove_from_hosts::<Self>(target, state, Diagnostics::new()))
     }
@@ -297,13 +313,23 @@ pub(crate) struct RunResult {
     pub(crate) archives: BTreeMap<String, String>,
     /// The generation that the hosts have recorded.
     pub(crate) generation: Option<u32>,
+    /// `observed` has taken over the holdings of the prior state, except those that were revoked.
+    pub(crate) has_all_holdings: bool,
 }
 
 impl RunResult {
     /// The result of a run that leaves no data if it fails, and records no archives.
     pub(crate) fn of(result: Result<(), RunError>, observed: Observed) -> Self {
         let archives = BTreeMap::new();
-        Self { result, observed, exists: false, has_started: false, archives, generation: None }
+        Self {
+            result,
+            observed,
+            exists: false,
+            has_started: false,
+            archives,
+            generation: None,
+            has_all_holdings: false,
+        }
     }
 }
 
@@ -344,8 +370,20 @@ async fn finish<K: ResourceType>(
     read_only::record::<K>(setup, change, &mut outcome).await;
     if let Setup::Ready(context) = setup {
         outcome.diagnostics.extend(context.downloads.slow_uploads.warn());
+        // A failed update must not forget the certificates that it has issued either.
+        let id = outcome.state.as_ref().map(|state| state.common().id.or_default());
+        let issued = take_issued(context, &id.unwrap_or_default());
+        if !issued.is_empty() {
+            let mut known = Observed::stored(&outcome.private);
+            known.holdings.extend(issued);
+            outcome.private = known.store();
+        }
     }
     outcome
+}
+
+fn take_issued(context: &Context, id: &str) -> Vec<Holding> {
+    lock_ignoring_poison(&context.issued).remove(id).unwrap_or_default()
 }
 
 /// Sets all attributes that follow from an observation.
@@ -370,7 +408,10 @@ fn outcome_of_run<K: ResourceType>(
     run_result: RunResult,
     diagnostics: Diagnostics,
 ) -> Outcome<K::Config> {
-    let known = Observed::stored(&change.private);
+    let mut known = Observed::stored(&change.private);
+    if run_result.has_all_holdings {
+        known.forget_certificates();
+    }
     let mut observed = run_result.observed.with_last_known_machines(&known);
     observed.hosts = session::without_journal(observed.hosts, desired.id());
     let mut values = change.planned.clone();

@@ -85,6 +85,7 @@ pub(super) async fn refresh<K: ResourceType>(
         desired.clone(),
         Observed::during(facts, period_ms).with_last_known_machines(&before),
     );
+    K::after_refresh(&context, &current.state, &mut view.observed);
     view.is_ca_reported = ca
         .keys()
         .any(|key| lock_ignoring_poison(&context.dead_hosts).stops_signing(&ca.target(key).host));
@@ -128,7 +129,9 @@ pub(super) async fn refresh<K: ResourceType>(
     }
     let [age, stored_age] =
         [&view.observed, &before].map(|observed| generation::age(values.common(), observed));
-    let private = if desired.is_same(&view.observed, &before) && age.missed() == stored_age.missed()
+    let private = if desired.is_same(&view.observed, &before)
+        && view.observed.remembers_same_certificates(&before)
+        && age.missed() == stored_age.missed()
     {
         current.private
     } else {

@@ -226,6 +226,11 @@ impl<'a, K: ResourceType> Update<'a, K> {
             let remaining = &run_result.observed;
             diagnostics.extend(leave::<K>(context, change, &target.desired, remaining).await);
         }
+        let View { known, observed: before, .. } = &apply.view;
+        let observed = std::mem::take(&mut run_result.observed);
+        run_result.observed = observed.with_certificates_of(known).with_certificates_of(before);
+        run_result.has_all_holdings = true;
+        diagnostics.extend(K::after_update(target, change, before, &mut run_result.observed).await);
         if diagnostics.has_errors() {
             return Err(diagnostics);
         }

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use formats::mutex::lock_ignoring_poison;
 use host::{
     proto::{
         CaQuery, Consumer, CreateCertificateRequestRequest, FileQuery, InstallCertificateRequest,
@@ -13,9 +14,10 @@ use host::{
 use planner::{
     etcd_cluster::{CERTIFICATE_MODE, Subject},
     name::{Name, NodeKey},
+    observation::holdings::{Holding, Identity},
     pki::issuer::Issuer,
 };
-use runtime::{diagnostics::HostError, executor::Ensure};
+use runtime::{diagnostics::HostError, executor::Ensure, session::new_id};
 
 use crate::{
     pki::external::{self, Provisioner},
@@ -104,8 +106,13 @@ pub(crate) struct Order<'a> {
     pub(crate) issuer: &'a Issuer,
     /// The consumer for which the CA signs.
     pub(crate) consumer: Consumer,
-    /// The serial number of a revocable certificate, which step-ca does not renew.
-    pub(crate) serial: Option<u64>,
+    /// Whether the provider chooses the serial number.
+    pub(crate) has_stable_serial: bool,
+    /// The certificate that it replaces, unless that is revoked. With the same key and names, it
+    /// keeps that one's serial number.
+    pub(crate) current: Option<Holding>,
+    /// The key on the host may have been copied while it had a revoked certificate.
+    pub(crate) replaces_key: bool,
     /// How to reach an external CA.
     pub(crate) external_ca: Option<Provisioner>,
 }
@@ -139,10 +146,18 @@ pub(crate) async fn obtain(
         common_name: expected.common_name.clone(),
         dns_names: expected.dns_names.clone(),
         ip_addresses: expected.ip_addresses.clone(),
+        replaces_key: order.replaces_key,
     };
     let csr = hosts
         .call(key, "CreateCertificateRequest", rpc!(create_certificate_request, request))
         .await?;
+    let identity = Identity::of(&expected.common_name, &expected.dns_names);
+    let holding = identity.filter(|_| order.has_stable_serial).map(|identity| {
+        Holding::next(id, key, identity, csr.key_fingerprint, order.current, random_u32())
+    });
+    // It is recorded first, because an installation that seems to fail may have succeeded.
+    let issued = &hosts.context().issued;
+    lock_ignoring_poison(issued).entry(id.to_owned()).or_default().extend(holding.clone());
     let mut request = SignRequest {
         ca_directory: order.issuer.directory.clone(),
         ca_port: order.issuer.port.into(),
@@ -152,8 +167,8 @@ pub(crate) async fn obtain(
         ip_addresses: expected.ip_addresses,
         lifetime_seconds: order.lifetime_s,
         consumer: Some(order.consumer),
-        is_short_lived: order.serial.is_some(),
-        serial: order.serial.unwrap_or_default(),
+        is_short_lived: holding.is_some() && !order.issuer.keeps_serials,
+        serial: holding.map(|holding| holding.serial.to_string()).unwrap_or_default(),
         ..SignRequest::default()
     };
     let name = &order.issuer.name;
@@ -178,6 +193,10 @@ pub(crate) async fn obtain(
         group: order.group.to_owned(),
         mode: CERTIFICATE_MODE,
     })
+}
+
+fn random_u32() -> u32 {
+    u32::from_str_radix(&new_id()[..8], 16).expect("an ID is hexadecimal")
 }
 
 pub(crate) async fn install(

@@ -1,18 +1,23 @@
-//! Revokes the certificates of a resource on the hosts of its cluster's members.
+//! Revokes certificates on the hosts of a cluster's members.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
+use formats::pki::{role::Role, serial::Serial};
 use futures::future::join_all;
-use host::proto::{EnsureRequest, FileQuery, ObserveRequest};
-use model::{Attr, Diagnostic, Diagnostics, Path};
+use host::proto::{CertificateQuery, EnsureRequest, FileQuery, ObserveRequest};
+use model::{Attr, Diagnostic, Diagnostics};
 use planner::{
     config::cluster_handle::ClusterHandle,
     etcd_backup_schedule::Cluster,
     etcd_cluster::names,
     host::item::Item,
-    name::NodeKey,
-    pki::revocation::{ATTRIBUTE, Delivery, check_deliveries},
-    revocation,
+    name::{Name, NodeKey},
+    pki::revocation::{Delivery, check_deliveries, is_enabled},
+    revocation::from_wire,
 };
 use runtime::diagnostics::HostError;
 
@@ -20,147 +25,176 @@ use crate::{
     backup::access,
     config::{cluster_handle, ssh},
     context::Context,
-    remote::{hosts::Hosts, requests},
+    remote::{connections, hosts::Hosts, requests},
 };
 
 const TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Warns if the cluster would not enforce a revocation. This is not an error, because an existing
-/// certificate cannot become revocable, so it may have to be created before the members can
-/// restart.
-pub(crate) fn check_cluster(on_destroy: &Attr<bool>, cluster: &Attr<ClusterHandle>) -> Diagnostics {
-    let is_off = cluster.known().is_some_and(|cluster| cluster.certificate_revocation.is_null());
-    if !is_off || !on_destroy.is_true() {
-        return Diagnostics::new();
-    }
-    let detail = "The members do not check for revoked certificates, so destroying or replacing \
-                  this resource will fail.";
-    let hint = "Set certificate_revocation = true on the etcd_cluster, which restarts its members \
-                one at a time.";
-    Diagnostic::warning("revoke_on_destroy requires certificate_revocation", detail)
-        .with_hint(hint)
-        .at(ATTRIBUTE)
-        .into()
-}
-
 /// Announces the revocation in the plan that destroys a resource.
 pub(crate) fn announce(on_destroy: &Attr<bool>, cluster: &Attr<ClusterHandle>) -> Diagnostics {
-    if !on_destroy.is_true() {
+    if !is_enabled(on_destroy) {
         return Diagnostics::new();
     }
-    let cluster = cluster.member(|cluster| &cluster.name).or_default();
+    let cluster = cluster.or_default();
+    let name = cluster.name.or_default();
+    if cluster.password_only_clients.is_true() {
+        let detail = format!(
+            "The members of cluster {name} do not ask clients for certificates, so its holder can \
+             still log in with a password."
+        );
+        let summary = "Revoking the certificate does not end its access";
+        return Diagnostic::warning(summary, detail)
+            .with_hint("Delete its user in etcd_rbac.")
+            .into();
+    }
     let detail = format!(
-        "The members of cluster {cluster} will reject every certificate that this resource has \
-         issued, including copies. This cannot be undone."
+        "Cluster {name} will reject every certificate that this resource has issued, and close \
+         its client connections. Other clients reconnect. If the resource is replaced, its clients \
+         must load the new certificate."
     );
     let hint = "To destroy it without revoking it, apply revoke_on_destroy = false first.";
     Diagnostic::warning("The certificate will be revoked", detail).with_hint(hint).into()
 }
 
-/// Revokes the certificates of a resource, if it asks for that. Returns warnings.
-///
-/// # Errors
-/// The revocation is not in effect, so the resource must stay in the state.
-pub(crate) async fn revoke(
-    context: &Arc<Context>,
-    on_destroy: &Attr<bool>,
-    cluster: &Attr<ClusterHandle>,
-    id: &Attr<String>,
-) -> Result<Diagnostics, Diagnostics> {
-    if !on_destroy.is_true() {
-        return Ok(Diagnostics::new());
-    }
-    let id = id.or_default();
-    let serial = revocation::serial(&id).ok_or_else(|| {
-        let detail = format!("The ID \"{id}\" in the state is not a serial number.");
-        Diagnostic::error("Cannot revoke the certificate", detail)
-    })?;
-    let handle = cluster;
-    let mut invalid = Diagnostics::new();
-    let cluster = cluster_handle::identify(handle, &mut invalid).ok_or(invalid)?;
-    let hosts = Hosts::known(context, &ssh::member_nodes(&context.logins, handle)?)?;
-    let hosts = &hosts;
-    let cluster = &cluster;
-    let deliveries = hosts.keys().map(|key| async move {
-        let delivery = tokio::time::timeout(TIMEOUT, deliver(hosts, key, cluster, serial)).await;
-        let delivery = match delivery {
-            Ok(Ok(delivery)) => delivery,
-            Ok(Err(error)) => Delivery::Failed(error.line()),
-            Err(_) => Delivery::Failed(format!("no response within {} s", TIMEOUT.as_secs())),
-        };
-        let host = &hosts.target(key).host;
-        (format!("node {key} ({host})"), delivery)
-    });
-    let deliveries = join_all(deliveries).await;
-    let reached =
-        hosts.keys().zip(&deliveries).filter(|(_, (_, delivery))| *delivery == Delivery::Enforced);
-    let unsaved =
-        access::save(hosts, reached.map(|(key, _)| key).collect(), &cluster.name, &cluster.id)
-            .await;
-    let deliveries = BTreeMap::from_iter(deliveries);
-    let mut found = check_deliveries(&cluster.name, serial, &deliveries);
-    found.extend(unsaved);
-    if found.has_errors() {
-        return Err(found);
-    }
-    let enforced = deliveries.values().filter(|delivery| **delivery == Delivery::Enforced);
-    let enforced = enforced.count();
-    let members = deliveries.len();
-    if enforced > 0 {
-        let detail = format!(
-            "Serial number {serial:016x} is revoked on {enforced} of {members} members of cluster \
-             {}. Connections that are already open keep working.",
-            cluster.name
-        );
-        let hint = "To close them, change the cluster's restart_trigger.";
-        found.warning(Path::NONE, "The certificate was revoked", detail).hint(hint);
-    }
-    Ok(found)
-}
-
 /// The warning for a destroy that failed after [`revoke`] had succeeded.
-pub(crate) fn warn_already_revoked(on_destroy: &Attr<bool>) -> Diagnostics {
-    if !on_destroy.is_true() {
-        return Diagnostics::new();
-    }
+pub(crate) fn warn_already_revoked() -> Diagnostic {
     let detail = "The revocation preceded the failed removal, and applies on all members except \
                   those that other warnings name. The resource stays in the state, and any \
                   certificate that it reissues is rejected too.";
     let hint =
         "Repeat the destroy. If a host is permanently lost, apply forget_unreachable = true first.";
-    Diagnostic::warning("The certificate is already revoked", detail).with_hint(hint).into()
+    Diagnostic::warning("The certificate is already revoked", detail).with_hint(hint)
 }
 
-async fn deliver(
+/// Revokes client certificates. Returns warnings. See [`check_deliveries`] for `is_disposable`.
+///
+/// # Errors
+/// Too few members have stored the revocation, so the state must keep the numbers.
+pub(crate) async fn revoke(
+    context: &Arc<Context>,
+    handle: &Attr<ClusterHandle>,
+    mut serials: BTreeSet<Serial>,
+    is_disposable: bool,
+) -> Result<Diagnostics, Diagnostics> {
+    let mut invalid = Diagnostics::new();
+    let cluster = &cluster_handle::identify(handle, &mut invalid).ok_or(invalid)?;
+    let hosts = &Hosts::known(context, &ssh::member_nodes(&context.logins, handle)?)?;
+    let inspections = hosts.keys().map(|key| async move {
+        let failed = |why| (Delivery::Failed(why), BTreeSet::new());
+        let found = match tokio::time::timeout(TIMEOUT, inspect(hosts, key, cluster)).await {
+            Ok(found) => found.unwrap_or_else(|error| failed(error.line())),
+            Err(_) => failed(format!("no response within {} s", TIMEOUT.as_secs())),
+        };
+        (key, found)
+    });
+    let mut deliveries = BTreeMap::new();
+    for (key, (delivery, in_use)) in join_all(inspections).await {
+        serials = &serials - &in_use;
+        deliveries.insert(key, delivery);
+    }
+    let recipient = |(key, delivery): (&&'_ NodeKey, &Delivery)| {
+        let (key, member) = cluster.members.get_key_value(*key)?;
+        let closes = (*delivery == Delivery::Enforced).then(|| member.configuration_file.clone());
+        matches!(delivery, Delivery::Enforced | Delivery::Ignored)
+            .then_some(Recipient { key, configuration_to_close: closes })
+    };
+    let recipients = deliveries.iter().filter_map(recipient).collect();
+    let installed = install(hosts, (&cluster.name, &cluster.id), &serials, recipients).await;
+    for (key, error) in installed.failures {
+        deliveries.insert(key, Delivery::Failed(error.line()));
+    }
+    let unsaved = access::save(hosts, installed.stored, &cluster.name, &cluster.id).await;
+    let label = |key| format!("node {key} ({})", hosts.target(key).host);
+    let deliveries = deliveries.into_iter().map(|(key, found)| (label(key), found)).collect();
+    let mut found = check_deliveries(&cluster.name, &serials, &deliveries, is_disposable);
+    found.extend(installed.warnings);
+    found.extend(unsaved);
+    if found.has_errors() { Err(found) } else { Ok(found) }
+}
+
+/// What a revocation would achieve on a host, and the numbers that its member needs. A client's
+/// host could have reported one of those as its own.
+async fn inspect(
     hosts: &Hosts,
     key: &NodeKey,
     cluster: &Cluster,
-    serial: u64,
-) -> Result<Delivery, HostError> {
+) -> Result<(Delivery, BTreeSet<Serial>), HostError> {
     let Some(member) = cluster.members.get(key) else {
-        return Ok(Delivery::Failed("the cluster value does not describe this member".to_owned()));
+        let why = "the cluster value does not describe this member".to_owned();
+        return Ok((Delivery::Failed(why), BTreeSet::new()));
     };
-    let owner = names::owner(&cluster.name);
+    let stem = member.tls.certificate_file.trim_end_matches("client.crt");
+    let certificates = Role::ALL.map(|role| CertificateQuery {
+        path: format!("{stem}{role}.crt"),
+        ..CertificateQuery::default()
+    });
     let request = ObserveRequest {
-        owners: vec![owner.clone()],
+        owners: vec![names::owner(&cluster.name)],
         files: vec![FileQuery { path: member.configuration_file.clone(), content: true }],
+        certificates: certificates.into(),
         ..ObserveRequest::default()
     };
     let response = hosts.observe(key, request).await?;
     if !response.owners.iter().any(|found| found.id == cluster.id) {
-        return Ok(Delivery::NoMember);
+        return Ok((Delivery::NoMember, BTreeSet::new()));
     }
-    let request = EnsureRequest {
-        owner,
-        id: cluster.id.clone(),
-        items: requests::items(vec![Item::Revocations {
-            cluster: cluster.name.clone(),
-            serials: [serial].into(),
-        }]),
-        ..EnsureRequest::default()
-    };
-    requests::ensure(hosts, key, request).await?;
+    let facts = response.certificates.into_iter();
+    let in_use = facts.flat_map(|fact| fact.issuer_serials.into_iter().chain([fact.serial]));
     let file = response.files.into_iter().next();
     let configuration = file.and_then(|file| file.content).unwrap_or_default();
-    Ok(Delivery::recorded(&configuration))
+    Ok((Delivery::recorded(&configuration), from_wire(&in_use.collect::<Vec<_>>())))
+}
+
+/// A member's host that gets a revocation.
+pub(crate) struct Recipient<'a> {
+    pub(crate) key: &'a NodeKey,
+    /// The member's configuration file, if its connections are closed.
+    pub(crate) configuration_to_close: Option<String>,
+}
+
+pub(crate) struct Installed<'a> {
+    pub(crate) stored: Vec<&'a NodeKey>,
+    pub(crate) failures: Vec<(&'a NodeKey, HostError)>,
+    /// About the connections that stay open.
+    pub(crate) warnings: Diagnostics,
+}
+
+/// Adds numbers to the CRLs, closes the connections, and only then adds them to the lists. After an
+/// interruption, the next apply therefore finds a list that is behind, and repeats all of it.
+pub(crate) async fn install<'a>(
+    hosts: &Hosts,
+    (cluster, id): (&Name, &str),
+    serials: &BTreeSet<Serial>,
+    recipients: Vec<Recipient<'a>>,
+) -> Installed<'a> {
+    let mut failures = Vec::new();
+    let mut write = async |recipients: Vec<Recipient<'a>>, is_provisional| {
+        let item = Item::Revocations {
+            cluster: cluster.clone(),
+            serials: serials.clone(),
+            is_provisional,
+        };
+        let request = EnsureRequest {
+            owner: names::owner(cluster),
+            id: id.to_owned(),
+            items: requests::items(vec![item]),
+            ..EnsureRequest::default()
+        };
+        let writes = recipients.iter().map(|one| requests::ensure(hosts, one.key, request.clone()));
+        let results = join_all(writes).await;
+        let mut written = Vec::new();
+        for (recipient, result) in recipients.into_iter().zip(results) {
+            match result {
+                Ok(_) => written.push(recipient),
+                Err(error) => failures.push((recipient.key, error)),
+            }
+        }
+        written
+    };
+    let recipients = write(recipients, true).await;
+    let closing = recipients.iter();
+    let closing = closing.filter_map(|one| Some((one.key, one.configuration_to_close.clone()?)));
+    let warnings = connections::close(hosts, closing.collect()).await;
+    let stored = write(recipients, false).await.into_iter().map(|one| one.key).collect();
+    Installed { stored, failures, warnings }
 }

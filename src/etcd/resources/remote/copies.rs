@@ -57,7 +57,9 @@ pub(crate) fn fact(response: ReadCopiesResponse) -> CopiesFact {
         databases: databases.collect(),
         buckets: buckets.collect(),
         member_revision: None,
-        revoked: response.has_revocation_list.then(|| response.revoked.into_iter().collect()),
+        revoked: response
+            .has_revocation_list
+            .then(|| formats::pki::revocation::from_wire(&response.revoked)),
         has_built_data: response.has_built_data,
     }
 }

@@ -9,7 +9,7 @@ use std::{
 use formats::{
     backup::SecretName,
     etcd::{alarm::Alarm, divergence::Position},
-    pki::pem,
+    pki::{pem, revocation, serial::Serial},
     unit_state::{ActiveState, LoadState, SubState, UnitFileState},
 };
 use host::proto::{self, ObserveResponse, file_fact::Kind, firewall_fact};
@@ -274,6 +274,10 @@ fn certificate(fact: proto::CertificateFact) -> (String, CertificateFact) {
         renewal: CheckResult::reported(fact.renewal_error),
         renewal_fails_since_ms: fact.renewal_fails_since_ms,
         chain_not_after_ms: fact.chain_not_after_ms,
+        serial: Serial::parse(&fact.serial),
+        issuer_serials: revocation::from_wire(&fact.issuer_serials),
+        key_fingerprint: fact.key_fingerprint,
+        has_credential: fact.has_credential,
     };
     (fact.path, certificate)
 }
@@ -360,6 +364,8 @@ fn ca(fact: proto::CaFact) -> CaFact {
         lost: fact.lost,
         lacks_provisioner_key: fact.lacks_provisioner_key,
         lacks_name: fact.lacks_name,
+        has_outdated_provisioners: fact.has_outdated_provisioners,
+        renew_endpoint_users: fact.renew_endpoint_users,
         lacks_register: fact.lacks_register,
         has_extra_roots: fact.has_extra_roots,
         closed: fact.closed,

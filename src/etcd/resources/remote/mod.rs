@@ -1,6 +1,7 @@
 //! Work on hosts through the helper: connections, locks, facts and binaries.
 
 pub(crate) mod binaries;
+pub(crate) mod connections;
 pub(crate) mod copies;
 pub(crate) mod credentials;
 pub(crate) mod facts;

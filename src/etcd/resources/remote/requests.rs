@@ -105,10 +105,13 @@ fn item(item: planner::host::item::Item) -> Item {
             user,
             group: group.to_owned(),
         }),
-        Planned::Revocations { cluster, serials } => item::Item::Revocations(Revocations {
-            cluster: cluster.to_string(),
-            serials: serials.into_iter().collect(),
-        }),
+        Planned::Revocations { cluster, serials, is_provisional } => {
+            item::Item::Revocations(Revocations {
+                cluster: cluster.to_string(),
+                serials: formats::pki::revocation::to_wire(&serials),
+                is_provisional,
+            })
+        }
         Planned::Absent(path) => item::Item::Absent(Absent { path }),
         Planned::TimerHelper => item::Item::TimerHelper(TimerHelper {}),
         Planned::Reload => item::Item::Reload(Reload {}),

@@ -7,6 +7,7 @@ use std::{
     sync::Arc,
 };
 
+use formats::pki::serial::Serial;
 use host::{
     Node,
     proto::{ReadSnapshotRequest, ReadSnapshotResponse, read_snapshot_response::Part},
@@ -96,7 +97,7 @@ pub(crate) struct Backup {
 #[derive(Default)]
 pub(crate) struct Saved {
     /// The revoked serial numbers; `None` if there is no record.
-    pub(crate) revoked: Option<BTreeSet<u64>>,
+    pub(crate) revoked: Option<BTreeSet<Serial>>,
     /// The users and roles, with the time of their record, in Unix milliseconds.
     pub(crate) rules: Option<(Rules, i64)>,
     /// Why a record could not be used. That must not prevent a recovery.

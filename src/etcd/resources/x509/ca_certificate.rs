@@ -1,6 +1,9 @@
 //! Parses CA certificates and keys from the configuration.
 
-use formats::{digest::sha256, pki::pem};
+use formats::{
+    digest::sha256,
+    pki::{pem, serial::Serial},
+};
 use planner::{
     pki::{
         certificate::Certificate,
@@ -64,6 +67,7 @@ fn describe(der: &[u8], issuers: &[CertificateDer<'_>]) -> Option<Certificate> {
     Some(Certificate {
         pem: pem::encode(pem::CERTIFICATE, der),
         fingerprint: sha256(der),
+        serial: Serial::from_bytes(parsed.raw_serial()),
         subject: host::sanitize(&parsed.subject().to_string()),
         raw_subject: parsed.subject().as_raw().to_vec(),
         public_key: parsed.public_key().raw.to_vec(),

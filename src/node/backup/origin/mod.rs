@@ -90,7 +90,7 @@ async fn back_up_member(
         size: metadata.size,
         compression: job.compression,
         limits: metadata.limits.into_iter().collect(),
-        revoked: Some(metadata.revoked.into_iter().collect()),
+        revoked: Some(formats::pki::revocation::from_wire(&metadata.revoked)),
         ..Manifest::draft(job.cluster.as_str(), &job.cluster_id, &metadata.node, clock::now_ms())
     };
     let tracker = Tracker::new(job.cluster.as_str(), draft.size);

@@ -10,15 +10,15 @@ use formats::{
         health::MemberHealth,
     },
     name::Name,
-    pki::revocation,
+    pki::{revocation, serial::Serial},
 };
 use futures::future::join_all;
 
-use crate::backup::{
-    attempt::{Part, Warning},
-    job, limits,
-};
 use crate::{
+    backup::{
+        attempt::{Part, Warning},
+        job, limits,
+    },
     client,
     failure::Failed,
     files::{bounded, root::Root},
@@ -69,11 +69,9 @@ impl Source {
             version: self.fact.version.clone(),
             revision: self.fact.revision,
             size: u64::try_from(self.fact.database_size_bytes).unwrap_or_default(),
-            revoked: cluster
-                .iter()
-                .filter_map(|cluster| revoked(root, cluster))
-                .flatten()
-                .collect(),
+            revoked: revocation::to_wire(
+                &cluster.as_ref().and_then(|cluster| revoked(root, cluster)).unwrap_or_default(),
+            ),
             incarnation: cluster.map_or(1, |cluster| job::incarnation(root, &cluster)),
             limits: limits::read(&root.at(configuration_file)).into_iter().collect(),
         }
@@ -81,7 +79,7 @@ impl Source {
 }
 
 /// The serial numbers that this host's member rejects, if it has a revocation list.
-pub(in crate::backup) fn revoked(root: &Root, cluster: &Name) -> Option<BTreeSet<u64>> {
+pub(in crate::backup) fn revoked(root: &Root, cluster: &Name) -> Option<BTreeSet<Serial>> {
     Some(revocation::parse(&bounded::text(&root.at(&revocation::list_path(cluster)))?))
 }
 

@@ -42,10 +42,10 @@ pub(crate) async fn read(
     let buckets = Box::pin(backup::newest_points(root, &request.cluster_id)).await?;
     let json = |bucket| serde_json::to_string(bucket).expect("plain data serializes to JSON");
     let lists = databases.iter().filter_map(|found| revocation_copy::read(&root.at(&found.path)));
-    let lists: Vec<BTreeSet<u64>> = lists.collect();
+    let lists: Vec<BTreeSet<_>> = lists.collect();
     Ok(ReadCopiesResponse {
         has_revocation_list: !lists.is_empty(),
-        revoked: lists.into_iter().flatten().collect::<BTreeSet<_>>().into_iter().collect(),
+        revoked: formats::pki::revocation::to_wire(&lists.into_iter().flatten().collect()),
         databases,
         buckets: buckets.iter().map(json).collect(),
         has_built_data,

@@ -5,20 +5,27 @@ use std::{
     path::Path,
 };
 
-use formats::pki::issuer::is_reserved_ca_name;
+use formats::{duration, pki::issuer::is_reserved_ca_name};
 use provisioner::token;
 use rcgen::KeyPair;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
-use super::{CONFIGURATION, previous::Kept};
+use super::{CONFIGURATION, permissions, previous::Kept};
 use crate::{
+    ensure,
     failure::Failed,
-    proto::{InitialiseCaRequest, failure::Kind},
+    files::root::Root,
+    pki::credential,
+    proto::{InitialiseCaRequest, Outcome, failure::Kind},
+    state::ledger::ItemKind,
+    system::account,
 };
 
 /// A ca.json without a reserved name has this one, so that the local helper can reach the CA.
 pub(super) const LOCALHOST: &str = "localhost";
+
+const DISABLE_RENEWAL: &str = "disableRenewal";
 
 /// The parts of ca.json that the helper reads.
 #[derive(Debug, Deserialize)]
@@ -40,6 +47,8 @@ struct Provisioner {
     name: String,
     #[serde(default)]
     key: Json,
+    #[serde(default)]
+    claims: Json,
 }
 
 impl Configuration {
@@ -57,6 +66,41 @@ impl Configuration {
 
     pub(crate) fn provisioners(&self) -> Vec<String> {
         self.authority.provisioners.iter().map(|provisioner| provisioner.name.clone()).collect()
+    }
+
+    pub(super) fn has_renewal_provisioners(&self) -> bool {
+        let present = self.provisioners();
+        credential::provisioner_names().iter().all(|name| present.contains(name))
+    }
+
+    /// A claim of the provider's own JWK provisioner, which comes first.
+    fn claim(&self, name: &str) -> Option<&Json> {
+        self.authority.provisioners.first()?.claims.get(name)
+    }
+
+    pub(super) fn serves_renew_endpoint(&self) -> bool {
+        self.claim(DISABLE_RENEWAL).is_none_or(|is_disabled| *is_disabled != true)
+    }
+
+    /// Whether [`render`] would write other provisioners.
+    pub(crate) fn has_outdated_provisioners(&self, serves_renew_endpoint: bool) -> bool {
+        !self.has_renewal_provisioners() || self.serves_renew_endpoint() != serves_renew_endpoint
+    }
+
+    /// Enforces the CA's limits on a new certificate. Its renewals keep the lifetime, whatever the
+    /// limits are by then.
+    pub(super) fn check_lifetime(&self, lifetime_s: u32) -> Result<(), Failed> {
+        let limit = |name| self.claim(name).and_then(Json::as_str).unwrap_or_default();
+        let [min, max] = ["minTLSCertDuration", "maxTLSCertDuration"].map(limit);
+        let allowed = duration::milliseconds(min).unwrap_or(0)
+            ..=duration::milliseconds(max).unwrap_or(u64::MAX);
+        if allowed.contains(&(u64::from(lifetime_s) * 1000)) {
+            return Ok(());
+        }
+        let message =
+            format!("the CA signs for {min} to {max}, but the requested lifetime is {lifetime_s}s");
+        Err(Failed::new(Kind::CaRefused, "lifetime", message)
+            .hint("Change certificate_lifetime, or the CA's min_lifetime or max_lifetime."))
     }
 
     /// The provisioner whose public key belongs to `key`.
@@ -104,7 +148,8 @@ pub(super) fn render(
     request: &InitialiseCaRequest,
     provisioner_key: &KeyPair,
     kept: Kept,
-) -> String {
+    serves_renew_endpoint: bool,
+) -> Result<String, Failed> {
     let directory = &request.directory;
     let claims = json!({
         "minTLSCertDuration": request.min_lifetime,
@@ -129,7 +174,11 @@ pub(super) fn render(
         "key": token::jwk(provisioner_key),
         "claims": claims,
     })];
-    provisioners.extend(kept.provisioners);
+    let for_renewals = credential::provisioners(provisioner_key);
+    provisioners.extend(for_renewals.map_err(|error| Failed::internal(directory, error))?);
+    let own = credential::provisioner_names();
+    let is_own = |provisioner: &Json| own.iter().any(|name| provisioner["name"] == **name);
+    provisioners.extend(kept.provisioners.into_iter().filter(|kept| !is_own(kept)));
     // There is no "db": without ACME it would store only used tokens, and a standby could not share
     // it. Our provisioner has no "encryptedKey", because step-ca would publish it to any client.
     let mut configuration = json!({
@@ -150,10 +199,33 @@ pub(super) fn render(
     if !kept.backdate.is_null() {
         configuration["authority"]["backdate"] = kept.backdate;
     }
-    let mut text =
-        serde_json::to_string_pretty(&configuration).expect("plain data serializes to JSON");
-    text.push('\n');
-    text
+    Ok(with_renew_endpoint(configuration, serves_renew_endpoint))
+}
+
+/// The text of ca.json, in which the provider's own JWK provisioner allows or refuses `/renew`.
+pub(super) fn with_renew_endpoint(mut configuration: Json, is_served: bool) -> String {
+    configuration["authority"]["provisioners"][0]["claims"][DISABLE_RENEWAL] = (!is_served).into();
+    serde_json::to_string_pretty(&configuration).expect("plain data serializes to JSON") + "\n"
+}
+
+/// Writes ca.json, and records it in the ledger.
+pub(super) fn write(
+    root: &Root,
+    [owner, id, directory]: [&str; 3],
+    text: &str,
+    operator: &str,
+) -> Result<Outcome, Failed> {
+    let service = permissions::group(root, directory);
+    let desired = ensure::DesiredFile {
+        path: &format!("{directory}/{CONFIGURATION}"),
+        user: "root",
+        group: &account::group_name(root, service.unwrap_or_default()),
+        mode: permissions::CONFIGURATION_MODE,
+        content: text.as_bytes(),
+        sharing: ensure::Sharing::Own(ItemKind::File),
+        is_hashed: true,
+    };
+    ensure::one_file(root, owner, id, &desired, operator)
 }
 
 #[cfg(test)]
@@ -173,16 +245,24 @@ mod tests {
         }
     }
 
+    fn rendered(request: &InitialiseCaRequest, key: &KeyPair) -> String {
+        render(request, key, Kept::default(), false).expect("a configuration")
+    }
+
     #[test]
     fn round_trips_and_publishes_no_private_key() {
         let key = KeyPair::generate().expect("a key");
-        let text = render(&request(), &key, Kept::default());
+        let text = rendered(&request(), &key);
         assert!(
             !text.contains("encryptedKey") && !text.contains("\"d\":") && !text.contains("\"db\"")
         );
-        assert_eq!(text, render(&request(), &key, Kept::default()), "rendering is deterministic");
+        assert_eq!(text, rendered(&request(), &key), "rendering is deterministic");
         let configuration: Configuration = serde_json::from_str(&text).expect("readable");
-        assert_eq!(configuration.provisioners(), ["etcd-provisioner"]);
+        assert_eq!(configuration.provisioners()[0], "etcd-provisioner");
+        assert!(!configuration.has_outdated_provisioners(false));
+        assert!(configuration.has_outdated_provisioners(true));
+        assert!(configuration.check_lifetime(3600).is_ok());
+        assert!(configuration.check_lifetime(3599).is_err());
         assert_eq!(configuration.provisioner(&key), Some("etcd-provisioner"));
         assert_eq!(configuration.provisioner(&KeyPair::generate().expect("another")), None);
         assert_eq!(configuration.own_name().expect("a name"), "localhost");
@@ -195,7 +275,7 @@ mod tests {
         let key = KeyPair::generate().expect("a key");
         let mut request = request();
         request.dns_names.push("main.ca.etcd.internal".to_owned());
-        let text = render(&request, &key, Kept::default());
+        let text = rendered(&request, &key);
         let configuration: Configuration = serde_json::from_str(&text).expect("readable");
         let name = configuration.own_name().expect("a name");
         assert_eq!(name, "main.ca.etcd.internal");
@@ -212,7 +292,7 @@ mod tests {
         ] {
             let request = InitialiseCaRequest { listen: listen.to_owned(), ..request() };
             let configuration: Configuration =
-                serde_json::from_str(&render(&request, &key, Kept::default())).expect("readable");
+                serde_json::from_str(&rendered(&request, &key)).expect("readable");
             assert_eq!(configuration.own_address().to_string(), expected);
         }
     }

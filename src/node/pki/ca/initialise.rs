@@ -8,6 +8,7 @@ use rcgen::KeyPair;
 
 use super::{
     CONFIGURATION, PROVISIONER_KEY, ROOT, anchor, configuration,
+    consumers::renew_endpoint,
     key_pair::{self, Stage},
     permissions, previous, sign,
 };
@@ -67,18 +68,10 @@ pub(crate) fn initialise(
     // New files are accessible only to root so far.
     permissions::protect(&place, service)?;
     let kept = previous::kept(&place, request)?;
-    let text = configuration::render(request, &sign::provisioner_key(&place)?, kept);
-    let path = format!("{}/{CONFIGURATION}", request.directory);
-    let desired = ensure::DesiredFile {
-        path: &path,
-        user: "root",
-        group: &account::group_name(root, service.unwrap_or_default()),
-        mode: permissions::CONFIGURATION_MODE,
-        content: text.as_bytes(),
-        sharing: ensure::Sharing::Own(ItemKind::File),
-        is_hashed: true,
-    };
-    let written = ensure::one_file(root, &request.owner, &request.id, &desired, operator)?;
+    let serves_renew_endpoint = !renew_endpoint::users(&place)?.is_empty();
+    let key = sign::provisioner_key(&place)?;
+    let text = configuration::render(request, &key, kept, serves_renew_endpoint)?;
+    let written = configuration::write(root, [owner, id, directory], &text, operator)?;
     let root_path = place.join(ROOT);
     let root_pem = input::read_to_string(&root_path, input::SMALL_FILE_BYTES)
         .map_err(|error| Failed::io("reading", &root_path, &error))?;

@@ -3,12 +3,13 @@
 //! step-ca renews any certificate of its provisioners for anyone with the key. The helper
 //! therefore signs these certificates itself, naming a provisioner that step-ca does not have.
 //!
-//! Certificates without a common name are signed here too, because step-ca cannot issue them.
-//! Unless they are short-lived, they name no provisioner, so step-ca renews them.
+//! Without a serial number, certificates that have no common name are signed here too, because a
+//! JWK provisioner cannot issue them. Unless they are short-lived, they name no provisioner, so
+//! step-ca renews them.
 
 use std::{error::Error, path::Path};
 
-use formats::pki::{pem, role::ROOT_USER};
+use formats::pki::{pem, role::ROOT_USER, serial::Serial};
 use rcgen::{
     CertificateParams, CustomExtension, DistinguishedName, DnType, ExtendedKeyUsagePurpose, Issuer,
     KeyUsagePurpose, SanType, SubjectPublicKeyInfo,
@@ -56,7 +57,7 @@ pub(super) fn sign(place: &Path, request: &SignRequest) -> Result<SignResponse, 
     })
 }
 
-fn public_key(pem: &str) -> Option<SubjectPublicKeyInfo> {
+pub(super) fn public_key(pem: &str) -> Option<SubjectPublicKeyInfo> {
     let block = pem::blocks(pem).next()?.ok()?;
     let (_, csr) = X509CertificationRequest::from_der(block.contents()).ok()?;
     csr.verify_signature().ok()?;
@@ -80,10 +81,9 @@ fn certify(
     }
     let mut serial = [0; 16];
     aws_lc_rs::rand::fill(&mut serial)?;
-    params.serial_number = Some(match request.serial {
-        0 => serial.to_vec().into(),
-        fixed => fixed.into(),
-    });
+    params.serial_number = Some(
+        Serial::parse(&request.serial).map_or_else(|| serial.to_vec(), Serial::to_bytes).into(),
+    );
     let now = OffsetDateTime::now_utc();
     params.not_before = now - BACKDATE;
     params.not_after = now + Duration::seconds(request.lifetime_seconds.into());

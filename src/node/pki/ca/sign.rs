@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use formats::pki::ca::Manifest;
+use formats::pki::{ca::Manifest, serial::Serial};
 use provisioner::{
     http::reason,
     token::{self, Grant, Signer},
@@ -26,7 +26,11 @@ use crate::{
     clock,
     failure::{Failed, chain},
     files::root::Root,
-    pki::x509,
+    pki::{
+        certificate,
+        credential::{self, Credential, Entitlement},
+        x509,
+    },
     proto::{SignRequest, SignResponse, failure::Kind},
     secret::Secret,
     state::ledger::Ledger,
@@ -83,7 +87,7 @@ pub(crate) async fn sign(root: &Root, request: SignRequest) -> Result<SignRespon
     let prepared = prepared.await.map_err(|error| {
         Failed::internal("Sign", format!("preparing the signing request was aborted: {error}"))
     })??;
-    if request.common_name.is_empty() {
+    if request.common_name.is_empty() && request.serial.is_empty() {
         // step-ca takes the common name from the token's subject, which must not be empty.
         return short_lived::sign(&root.checked_path(&request.ca_directory)?, &request);
     }
@@ -135,7 +139,7 @@ fn prepare(root: &Root, request: &SignRequest) -> Result<Prepared, Failed> {
         Failed::new(Kind::CaUnavailable, &shown, format!("reading {shown} failed: {error}"))
     })?;
     let consumer = request.consumer.clone().unwrap_or_default();
-    consumers::add(root, &request.ca_directory, &consumer)?;
+    consumers::add(root, &request.ca_directory, &consumer, request.serial.is_empty())?;
     // Check this after registering, so that a standby knows the consumer if it has to take over.
     check_active(root, &request.ca_directory)?;
     Ok(Prepared { configuration, root_pem, der, key })
@@ -144,6 +148,9 @@ fn prepare(root: &Root, request: &SignRequest) -> Result<Prepared, Failed> {
 /// The request body. Each attempt needs a new token, because step-ca rejects tokens that predate
 /// its start.
 fn body(request: &SignRequest, prepared: &Prepared) -> Result<Json, Failed> {
+    if let Some(serial) = Serial::parse(&request.serial) {
+        return body_with_credential(request, prepared, serial);
+    }
     let Prepared { configuration, root_pem, der, key } = prepared;
     let provisioner = configuration.provisioner(key).ok_or_else(|| {
         Failed::new(
@@ -152,8 +159,7 @@ fn body(request: &SignRequest, prepared: &Prepared) -> Result<Json, Failed> {
             "ca.json has no provisioner that matches this host's provisioner key",
         )
     })?;
-    let sans: Vec<String> =
-        request.dns_names.iter().chain(&request.ip_addresses).cloned().collect();
+    let sans = sans(request);
     let now = clock::now_ms() / 1000;
     let grant = Grant {
         validity_s: now..now + TOKEN_LIFETIME_S,
@@ -172,6 +178,43 @@ fn body(request: &SignRequest, prepared: &Prepared) -> Result<Json, Failed> {
         "ott": token,
         "notAfter": format!("{}s", request.lifetime_seconds),
     }))
+}
+
+fn sans(request: &SignRequest) -> Vec<String> {
+    request.dns_names.iter().chain(&request.ip_addresses).cloned().collect()
+}
+
+/// The first certificate comes from the same provisioner as its renewals. Only the holder can sign
+/// with its credential, so this host authorizes the request with an equal one for a temporary key.
+fn body_with_credential(
+    request: &SignRequest,
+    prepared: &Prepared,
+    serial: Serial,
+) -> Result<Json, Failed> {
+    let Prepared { configuration, der, key, .. } = prepared;
+    let SignRequest { ca_directory, common_name, lifetime_seconds, .. } = request;
+    if !configuration.has_renewal_provisioners() {
+        let message = "ca.json lacks the provisioners for renewals";
+        return Err(Failed::new(Kind::CaRefused, ca_directory, message).hint("Apply the CA first."));
+    }
+    configuration.check_lifetime(*lifetime_seconds)?;
+    let entitlement = Entitlement {
+        names: certificate::params(common_name, &request.dns_names, &request.ip_addresses)?,
+        serial,
+        lifetime_s: *lifetime_seconds,
+    };
+    let sign_url = audience(configuration.own_name()?);
+    let sans = sans(request);
+    let subject = if common_name.is_empty() { "client" } else { common_name };
+    let csr = credential::Request { pem: &request.csr_pem, der, subject, sans: &sans };
+    let body = || {
+        let holder_key = short_lived::public_key(&request.csr_pem)?;
+        let of_holder = Credential::issue(key, &entitlement, &holder_key).ok()?;
+        let temporary_key = KeyPair::generate().ok()?;
+        let temporary = Credential::issue(key, &entitlement, &temporary_key).ok()?;
+        temporary.body(&temporary_key, &sign_url, &csr, &of_holder)
+    };
+    body().ok_or_else(|| Failed::internal(subject, "the renewal credential cannot be signed"))
 }
 
 /// The token audience for one of step-ca's names (`config.GetAudiences`).

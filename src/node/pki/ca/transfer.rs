@@ -129,7 +129,7 @@ pub(crate) fn place(
                 continue;
             }
             // The register changes with every cluster, and its old version is not worth keeping.
-            if name != REGISTER {
+            if ![REGISTER, super::RENEW_ENDPOINT_USE].contains(&name) {
                 preserve(&path, &root.at(&kept).join(name))?;
                 crate::state::set_aside::record(root, &request.owner, &kept, operator)?;
             }

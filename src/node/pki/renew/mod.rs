@@ -1,8 +1,9 @@
 //! Certificate renewal, which a timer runs every 15 minutes.
 //!
-//! Until two thirds of the lifetime have passed, the check is cheap and local. Then the current
-//! certificate authenticates a renewal at each URL of the issuer file, starting with the last one
-//! that worked. The key is reused.
+//! Until two thirds of the lifetime have passed, the check is cheap and local. Then the
+//! certificate's [credential](super::credential) requests a renewal at each URL of the issuer file,
+//! starting with the last one that worked. A certificate without one, such as that of an external
+//! CA, authenticates itself at `/renew`. The key is reused.
 //!
 //! Renewal is tested long before it is due ([`dry_run`]), so that a newly blocked port is noticed
 //! early.
@@ -24,6 +25,8 @@ use formats::{
     timestamp::rfc3339,
 };
 use futures::{StreamExt as _, stream::FuturesUnordered};
+use rcgen::KeyPair;
+use reqwest::StatusCode;
 use serde::{Deserialize, Serialize};
 
 mod dry_run;
@@ -31,7 +34,7 @@ pub(crate) mod metrics;
 
 pub(crate) use dry_run::{add_last_result, confirm};
 
-use super::{ca, certificate, x509};
+use super::{ca, certificate, credential::Credential, x509};
 use crate::{
     clock,
     failure::{Failed, blocking, chain},
@@ -165,6 +168,7 @@ struct Due {
     issuer: IssuerFile,
     client: reqwest::Client,
     urls: Vec<String>,
+    credential: Option<(Credential, KeyPair)>,
 }
 
 /// Without `operator`, it takes no lock.
@@ -210,7 +214,8 @@ fn prepare(root: &Root, request: &Request, operator: Option<&str>) -> Result<Pre
     let name = known_reserved_name(root, &issuer);
     let chain_pem = text(&chain);
     let key_pem = text(&key);
-    let identity = Some((chain_pem.as_str(), key_pem.as_str()));
+    let credential = Credential::in_chain(&chain_pem).zip(x509::private_key(&key_pem));
+    let identity = credential.is_none().then_some((chain_pem.as_str(), key_pem.as_str()));
     let client = ca::client(&issuer.root_pem, identity, name.as_deref())?;
     let urls = urls(root, &issuer);
     Ok(Prepared::Due(Box::new(Due {
@@ -221,6 +226,7 @@ fn prepare(root: &Root, request: &Request, operator: Option<&str>) -> Result<Pre
         issuer,
         client,
         urls,
+        credential,
     })))
 }
 
@@ -387,14 +393,24 @@ fn renewal_failed(path: &str, due: &Due, why: &str) -> Failed {
 }
 
 async fn renew_at(due: &Due, url: &str) -> Result<String, String> {
-    let response = due
-        .client
-        .post(format!("{}/1.0/renew", url.trim_end_matches('/')))
-        .send()
-        .await
-        .map_err(|error| chain(&error))?;
+    let url = url.trim_end_matches('/');
+    let request = match &due.credential {
+        Some((credential, key)) => {
+            let url = format!("{url}/1.0/sign");
+            let body = credential.renewal(key, &url).ok_or("the key cannot sign a request")?;
+            due.client.post(url).json(&body)
+        }
+        None => due.client.post(format!("{url}/1.0/renew")),
+    };
+    let response = request.send().await.map_err(|error| chain(&error))?;
     let status = response.status();
     let text = ca::text(response).await.map_err(|error| chain(&error))?;
+    if status == StatusCode::UNAUTHORIZED {
+        return Err(format!(
+            "{status}: the CA does not renew this certificate. If it is still in use, change \
+             renew_trigger and apply"
+        ));
+    }
     if !status.is_success() {
         return Err(format!("{status} {}", text.trim()));
     }
@@ -421,6 +437,9 @@ fn check_renewed(
     let mut after = CertificateFact::default();
     x509::describe(&mut after, chain_pem.as_bytes(), None);
     certificate::check_period(&after, now_ms)?;
+    if before.has_credential && !(after.has_credential && after.serial == before.serial) {
+        return Err("it returned a certificate with another serial number".to_owned());
+    }
     let names = |fact: &CertificateFact| {
         let all = fact.dns_names.iter().chain(&fact.ip_addresses);
         all.chain([&fact.common_name]).cloned().collect::<BTreeSet<_>>()

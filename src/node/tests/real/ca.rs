@@ -93,6 +93,7 @@ pub(crate) async fn request(harness: &mut Harness) -> SignRequest {
         common_name: NAMES[1].to_owned(),
         dns_names: names.clone(),
         ip_addresses: addresses.clone(),
+        replaces_key: false,
     };
     let created = harness.node.create_certificate_request(request).await;
     SignRequest {

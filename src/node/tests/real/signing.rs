@@ -67,7 +67,7 @@ async fn creates_a_ca_once_with_private_secrets() {
     serve(&mut harness).await;
     let observed = fact(&mut harness).await;
     assert_eq!(observed.root_fingerprint, fingerprint);
-    assert_eq!(observed.provisioners, ["etcd-provisioner"]);
+    assert_eq!(observed.provisioners[0], "etcd-provisioner");
     assert!(observed.intermediate_not_after_ms < observed.root_not_after_ms, "{observed:?}");
     harness.down();
 }

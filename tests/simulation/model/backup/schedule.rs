@@ -9,6 +9,7 @@ use formats::{
         delta::{self, Entry, Progress, Timeline},
     },
     name::{Name, NodeKey},
+    pki::serial::Serial,
 };
 use node::proto::{EtcdQuery, SnapshotSource, failure::Kind};
 use planner::host::rendered_file::sha256;
@@ -166,7 +167,7 @@ impl World {
         let manifest = Manifest {
             member: source.node,
             etcd_version: source.version,
-            revoked: Some(source.revoked.into_iter().collect()),
+            revoked: Some(formats::pki::revocation::from_wire(&source.revoked)),
             ..self.draft(job, &snapshot)
         };
         let Some(s3) = &job.s3 else {
@@ -269,7 +270,7 @@ impl World {
         &mut self,
         job: &Job,
         rules: &access::Rules,
-        revoked: Option<BTreeSet<u64>>,
+        revoked: Option<BTreeSet<Serial>>,
     ) {
         let manifest = Manifest {
             client_name: job.client_name.clone(),

@@ -2,7 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use formats::{etcd::member, name::NodeKey, pki::revocation};
+use formats::{
+    etcd::member,
+    name::NodeKey,
+    pki::{revocation, serial::Serial},
+};
 use node::proto::{EtcdQuery, SnapshotSource, failure::Kind};
 use planner::host::rendered_file::sha256;
 use serde::{Deserialize, Serialize};
@@ -64,7 +68,7 @@ impl Host {
         member::incarnation(self.ledger.get(names::OWNER).map_or("", |entry| &entry.manifest))
     }
 
-    pub(crate) fn revoked(&self) -> BTreeSet<u64> {
+    pub(crate) fn revoked(&self) -> BTreeSet<Serial> {
         self.files
             .get(names::REVOKED)
             .map(|file| revocation::parse(&file.content))
@@ -102,7 +106,7 @@ impl World {
                 node,
                 version: fact.version,
                 revision: fact.revision,
-                revoked: self.hosts[from].revoked().into_iter().collect(),
+                revoked: revocation::to_wire(&self.hosts[from].revoked()),
                 size,
                 incarnation: self.hosts[from].incarnation(),
                 ..SnapshotSource::default()

@@ -15,15 +15,25 @@ pub(super) async fn create_certificate_request(
 ) -> Answer<wire::CreateCertificateRequestResponse> {
     helper
         .on_host(move |world, key| {
+            let new_key = world.next_fingerprint();
             let host = world.host(key);
             host.enter(&request.owner, &request.id)?;
             if request.user != "root" && !host.users.contains(&request.user) {
                 return failed(Kind::NotFound, format!("there is no user {}", request.user));
             }
-            let names = [vec![request.common_name], request.dns_names, request.ip_addresses];
+            let present = host.certificates.get(&request.key_path.replace(".key", ".crt"));
+            let kept = present.filter(|present| present.fact.key_matches && !request.replaces_key);
+            let key_fingerprint = kept.map_or(new_key, |kept| kept.fact.key_fingerprint.clone());
+            let names = [
+                vec![request.common_name],
+                request.dns_names,
+                request.ip_addresses,
+                vec![key_fingerprint.clone()],
+            ];
             Ok(wire::CreateCertificateRequestResponse {
                 csr_pem: names.map(|names| names.join(",")).join("\n"),
                 key: Outcome::Added.into(),
+                key_fingerprint,
             })
         })
         .await
@@ -47,7 +57,7 @@ pub(super) async fn install_certificate(
                 let names = lines[line].iter().filter(|name| !name.is_empty());
                 names.cloned().collect::<Vec<_>>()
             };
-            let lifetime_s: i64 = lines[3][0].parse().expect("a lifetime");
+            let lifetime_s: i64 = lines[4][0].parse().expect("a lifetime");
             let fact = wire::CertificateFact {
                 path: request.path.clone(),
                 present: true,
@@ -57,6 +67,9 @@ pub(super) async fn install_certificate(
                 not_before_ms: now_ms,
                 not_after_ms: now_ms + lifetime_s * 1000,
                 fingerprint: world.next_fingerprint(),
+                key_fingerprint: lines[3].concat(),
+                serial: lines[6][0].clone(),
+                has_credential: lines[6][1] == "true",
                 key_present: true,
                 key_matches: true,
                 key_mode: 0o400,
@@ -65,7 +78,7 @@ pub(super) async fn install_certificate(
                 user: request.user,
                 ..wire::CertificateFact::default()
             };
-            let issuer = Authority::named(&lines[4][0]).expect("the name of a CA");
+            let issuer = Authority::named(&lines[5][0]).expect("the name of a CA");
             world.install_certificate(key, Certificate { issuer, fact })?;
             Ok(wire::InstallCertificateResponse {
                 outcome: Outcome::Updated.into(),
@@ -82,6 +95,11 @@ pub(super) async fn sign(
     let location = helper.location.clone();
     helper
         .perform(move |world| {
+            let has_credential = !request.serial.is_empty() && !request.is_short_lived;
+            let serial = match request.serial.as_str() {
+                "" => format!("f{}", &world.next_fingerprint()[33..]),
+                serial => serial.to_owned(),
+            };
             let ca = world.ca_at(&location)?;
             let authority = ca.authority;
             if !request.is_short_lived {
@@ -92,7 +110,7 @@ pub(super) async fn sign(
             }
             Ok(wire::SignResponse {
                 chain_pem: format!(
-                    "{}\n{}\n{}",
+                    "{}\n{}\n{}\n{serial},{has_credential}",
                     request.csr_pem,
                     request.lifetime_seconds,
                     authority.name()
@@ -110,6 +128,9 @@ pub(super) async fn enter_consumer(
     let consumer = request.consumer.unwrap_or_default();
     helper
         .on_ca(move |ca| {
+            if request.renew_endpoint.is_some() {
+                return Ok(wire::EnterConsumerResponse { outcome: Outcome::Updated.into() });
+            }
             Ok(wire::EnterConsumerResponse { outcome: outcome(ca.register(consumer, true)?) })
         })
         .await

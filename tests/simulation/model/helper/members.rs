@@ -101,9 +101,13 @@ pub(super) async fn maintain(
     let is_slow = request.work() == Work::Defragment;
     let answer = helper
         .on_host(move |world, via| {
-            world.require_connection(via, request.etcd.as_ref())?;
+            if request.work() != Work::CloseConnections {
+                world.require_connection(via, request.etcd.as_ref())?;
+            }
             let minor = request.version.split('.').nth(1).and_then(|minor| minor.parse().ok());
             let is_changed = match request.work() {
+                // The model's clients keep no connection open.
+                Work::CloseConnections => false,
                 Work::Downgrade => world.set_downgrade(via, minor)?,
                 Work::CancelDowngrade => world.set_downgrade(via, None)?,
                 Work::Defragment => {

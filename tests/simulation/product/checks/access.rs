@@ -1,35 +1,67 @@
 //! After an apply, a client has access only if it had it before, or if the configuration grants it.
+//! After a successful one, no withdrawn certificate is accepted, and no current one is rejected.
 
 use std::collections::BTreeSet;
 
-use formats::pki::revocation;
+use formats::pki::{revocation, role::Role, serial::Serial};
 
 use super::Check;
 use crate::{
     cli::Plan,
-    model::names,
+    model::{names, world::World},
     product::{
         blueprint::{CLUSTER, USERS},
-        run::Run,
+        run::{Run, User},
     },
 };
 
+impl User {
+    /// The serial numbers on the hosts of the members and of the client.
+    fn configured_certificates(&self, world: &World) -> BTreeSet<Serial> {
+        let members = world
+            .desired
+            .nodes
+            .keys()
+            .flat_map(|key| Role::ALL.map(|role| (key.clone(), names::certificate(key, role))));
+        let path = format!("/etc/app{}/client.crt", self.blueprint.certificate);
+        let clients = self.blueprint.hosts(world, &self.blueprint.client());
+        let clients = clients.into_iter().map(|key| (key, path.clone()));
+        let serial = |(key, path)| {
+            Serial::parse(&world.hosts.get(&key)?.certificates.get(&path)?.fact.serial)
+        };
+        members.chain(clients).filter_map(serial).collect()
+    }
+}
+
 impl Run {
-    pub(in crate::product) fn check_access(&mut self, plan: &Plan) {
+    pub(in crate::product) fn check_access(&mut self, plan: &Plan, has_succeeded: bool) {
         let (world, user) = self.parts();
-        for (address, object) in
-            plan.refreshed.iter().filter(|(address, _)| plan.destroyed.contains(*address))
-        {
-            let id = object.values.get("id");
-            let is_destroyed = user.state.get(address).is_none_or(|now| now.values.get("id") != id);
-            if is_destroyed && object.values.get("revoke_on_destroy").as_bool() == Some(true) {
-                user.revoked.extend(id.as_str().and_then(revocation::serial));
-            }
+        // A state cannot revoke what it has never seen.
+        let id_of = |address: &str| Some(plan.refreshed.get(address)?.values.get("id").clone());
+        let is_continued = plan.refreshed.iter().all(|(address, object)| {
+            user.held_by.get(address).is_none_or(|generation| {
+                object.values.get("generation") == generation && id_of(address).is_some()
+            })
+        });
+        if !is_continued || user.held_by.keys().any(|address| id_of(address).is_none()) {
+            user.held.clear();
+        }
+        if has_succeeded {
+            let held = user.configured_certificates(&world);
+            user.revoked.extend(&user.held - &held);
+            user.held = held;
+            let generations = user.state.iter().map(|(address, object)| {
+                (address.clone(), object.values.get("generation").clone())
+            });
+            user.held_by = generations.collect();
         }
         if plan.destroyed.contains(CLUSTER) || user.history.is_empty() {
             // A new cluster has nothing to protect yet, and admits no certificate of an earlier
             // one.
             (user.admitted, user.revoked) = (USERS.into(), BTreeSet::new());
+            if !has_succeeded {
+                user.held.clear();
+            }
         }
         if !world.has_quorum() {
             return;
@@ -46,9 +78,12 @@ impl Run {
         let lists = members.map(|key| {
             world.hosts[&key].files.get(names::REVOKED).map(|file| revocation::parse(&file.content))
         });
-        let revoked: BTreeSet<u64> = lists.flatten().flatten().collect();
+        let revoked: BTreeSet<Serial> = lists.flatten().flatten().collect();
         if !revoked.is_superset(&user.revoked) {
-            findings.push("a revoked certificate is accepted again".to_owned());
+            findings.push("a withdrawn certificate is accepted".to_owned());
+        }
+        if has_succeeded && !revoked.is_disjoint(&user.held) {
+            findings.push("a current certificate is rejected".to_owned());
         }
         (user.admitted, user.revoked) = (admitted, revoked);
         drop(world);

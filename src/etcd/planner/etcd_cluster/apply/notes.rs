@@ -78,6 +78,10 @@ impl Notes {
             Note::NeedsRestart => noted.started_with.clear(),
             Note::Started => {
                 noted.started_with = fingerprint(desired, key, &desired.nodes[key]);
+                // An action restarts a member with the files that it has.
+                if desired.change.operation.is_none() {
+                    noted.checks_revocation = desired.checks_revocation;
+                }
                 noted.restart_trigger.clone_from(&desired.restart_trigger);
                 noted.former_origin = noted.origin.take().or(noted.former_origin);
                 noted.restored = self.restored_at_start(desired, noted.restored);

@@ -16,8 +16,12 @@ use crate::{
         },
         plan::Plan,
         spec::trust::Trust,
-        state::hosts::unmanaged::forgotten,
-        state::{cluster::ClusterState, hosts::machines::wrong_machine, status::status},
+        state::{
+            cluster::ClusterState,
+            hosts::{machines::wrong_machine, unmanaged::forgotten},
+            revocation::awaits_restart,
+            status::status,
+        },
         step::Step,
     },
     lifecycle::on_hosts::OnHosts as _,
@@ -144,7 +148,9 @@ impl Run {
     /// # Errors
     /// The cluster is in a state that an operator must resolve.
     pub fn next(&self, desired: &Desired, observed: &Observed) -> Result<Plan, Diagnostic> {
-        let desired = &remaining_after(desired, &self.completed);
+        let mut desired = remaining_after(desired, &self.completed).into_owned();
+        desired.change.restarts_for_revocation = self.restarts_for_revocation(&desired, observed);
+        let desired = &desired;
         self.check_hosts(desired, observed)?;
         let observed = &self.without_ungranted_history(observed);
         let rest = self.is_ca_unavailable.then(|| plan_without_ca(desired, observed));
@@ -158,6 +164,9 @@ impl Run {
             // The resource is not in the state yet.
             plan.steps.retain(|step| !matches!(step, Step::ClaimCreation { .. }));
         }
+        // A host whose list cannot be written keeps its drift, and blocks nothing.
+        plan.steps
+            .retain(|step| !(matches!(step, Step::Revoke { .. }) && self.completed.contains(step)));
         if self.defers_step_cli && !observed.bootstrapped() {
             plan.steps.retain(|step| {
                 !(matches!(step, Step::InstallBinaries { .. }) && self.completed.contains(step))
@@ -165,6 +174,18 @@ impl Run {
         }
         check_safety(desired, observed, &plan)?;
         self.check_consent(desired, observed, plan)
+    }
+
+    /// The plan has decided this. It is not reconsidered when the apply has repaired a member, or
+    /// is waiting for one.
+    fn restarts_for_revocation(&self, desired: &Desired, observed: &Observed) -> Option<bool> {
+        let announced = self.announced.as_ref()?;
+        let state = ClusterState::new(desired, observed);
+        let mut waiting = state.nodes().filter(|key| awaits_restart(&state, key));
+        Some(waiting.all(|key| {
+            let restart = Disruption::Restart { node: key.clone(), user: None, version: None };
+            announced.grant(&restart).is_some()
+        }))
     }
 
     /// Hides the history unless it may be compacted. Every deletion adds history, which must not
@@ -262,24 +283,26 @@ impl Run {
 
 #[cfg(test)]
 mod tests {
-    use crate::observation::observed::Planned;
     use std::collections::BTreeSet;
 
     use formats::{etcd::alarm::Alarm, pki::role::Role};
     use property::assert_error;
 
     use super::*;
-    use crate::etcd_cluster::{
-        apply::notes::{Note, Notes},
-        fixture::{
-            bare, desired, host_mut, key, lose, lose_data, observed, observed_as, relist, silence,
-            stop,
+    use crate::{
+        etcd_cluster::{
+            apply::notes::{Note, Notes},
+            fixture::{
+                bare, desired, host_mut, key, lose, lose_data, observed, observed_as, relist,
+                silence, stop,
+            },
+            phases::transitions::roll_back::roll_back_join,
+            render::files::{InitialState, fingerprint},
+            spec::restore::{Restore, Restored},
+            state::inputs::healthy_peer::healthy_peer,
+            step::Removal,
         },
-        phases::transitions::roll_back::roll_back_join,
-        render::files::{InitialState, fingerprint},
-        spec::restore::{Restore, Restored},
-        state::inputs::healthy_peer::healthy_peer,
-        step::Removal,
+        observation::observed::Planned,
     };
 
     fn run(announced: Option<&[&Step]>) -> Run {

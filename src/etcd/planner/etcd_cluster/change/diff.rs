@@ -17,7 +17,10 @@ impl Change {
         let is_new = |key: &&NodeKey| !before.nodes.contains_key(*key);
         let is_other_minor = before.version.minor != desired.version.minor;
         let is_other_ca = before.issuer.name != desired.issuer.name;
+        let enables_revocation = desired.checks_revocation && !before.checks_revocation
+            || desired.demands_revocation && !before.demands_revocation;
         Self {
+            restarts_for_revocation: enables_revocation.then_some(true),
             former: former_members(before, desired),
             new_nodes: desired.nodes.keys().filter(is_new).cloned().collect(),
             former_places: former_places(before, desired),
@@ -47,6 +50,8 @@ impl Desired {
             for node in settings.nodes.values_mut() {
                 node.machine = None;
             }
+            // An upgrade of the CA only asks for a repair.
+            settings.issuer.keeps_serials = false;
             settings.change = Change::default();
             settings.adoption = crate::etcd_cluster::spec::adoption::Adoption::default();
             settings.incarnation = 1;

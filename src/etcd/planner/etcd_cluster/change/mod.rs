@@ -65,6 +65,9 @@ pub struct Change {
     pub is_renewed: bool,
     /// `restart_trigger` has changed.
     pub is_restart_requested: bool,
+    /// Whether members are restarted to make them check for revoked certificates. `None` leaves it
+    /// to the state of the cluster.
+    pub restarts_for_revocation: Option<bool>,
     /// `take_over` was removed, so members give up the certificates of the previous tool.
     pub ends_takeover: bool,
     /// A changed setting only takes effect under this provider's units, so adopted members

@@ -1,5 +1,8 @@
 use expect_test::{Expect, expect};
-use formats::backup::{Decryption, NewestPoint, S3};
+use formats::{
+    backup::{Decryption, NewestPoint, S3},
+    pki::serial::Serial,
+};
 use model::Diagnostics;
 
 use super::*;
@@ -474,7 +477,8 @@ fn a_directory_that_was_moved_aside_stays_current_until_a_later_backup() {
 fn the_revocations_on_any_surviving_disk_are_kept() {
     let mut facts = rebuilt([50, 52, 51]);
     for (node, serial) in [("1", 7), ("3", 8)] {
-        host_mut(&mut facts, node).copies.as_mut().expect("copies").revoked = Some([serial].into());
+        host_mut(&mut facts, node).copies.as_mut().expect("copies").revoked =
+            Some([Serial::from(serial)].into());
     }
-    assert_eq!(facts.revoked(), [7, 8].into());
+    assert_eq!(facts.revoked(), [7, 8].map(Serial::from).into());
 }

@@ -14,7 +14,7 @@ use crate::{
         state::{
             cluster::ClusterState,
             network::resolution,
-            permission,
+            permission, revocation,
             status::{status, unavailable, why_not_healthy},
         },
         takeover,
@@ -43,6 +43,7 @@ fn other_than_drift(state: &ClusterState<'_>) -> Vec<Problem> {
     found.extend(availability::unmanaged_members(state));
     found.extend(availability::unhealthy_old_members(state));
     found.extend(drained::problems(state));
+    found.extend(revocation_problems(state));
     for key in state.nodes() {
         found.extend(availability::hung_member(state, key));
         found.extend(data::divergence(state, key));
@@ -50,6 +51,24 @@ fn other_than_drift(state: &ClusterState<'_>) -> Vec<Problem> {
         found.extend(hosts::of_node(state, key));
     }
     found.extend(takeover::expiring_certificates(state));
+    found
+}
+
+fn revocation_problems(state: &ClusterState<'_>) -> Vec<Problem> {
+    let mut found = Vec::new();
+    if revocation::is_deferred(state)
+        && let Some(why) = revocation::deferral(state)
+    {
+        let sentence = format!(
+            "the members accept revoked certificates until their next restart, which waits because \
+             {why}"
+        );
+        found.push(Problem::new(ProblemKind::RevocationDeferred, sentence));
+    }
+    if revocation::is_list_full(state) {
+        let sentence = "the revocation list is full, so a former member keeps its access";
+        found.push(Problem::new(ProblemKind::RevocationListFull, sentence));
+    }
     found
 }
 

@@ -1,6 +1,11 @@
 //! The three certificates of a member and their keys.
 
-use formats::pki::role::{ROOT_USER, Role};
+use std::collections::BTreeSet;
+
+use formats::pki::{
+    role::{ROOT_USER, Role},
+    serial::Serial,
+};
 
 use crate::{
     etcd_cluster::{
@@ -17,6 +22,7 @@ pub(super) fn certificates(
     desired: &Desired,
     key: &NodeKey,
     host: &HostFacts,
+    revoked: &BTreeSet<Serial>,
     found: &mut Vec<Finding>,
 ) {
     for role in Role::ALL {
@@ -37,6 +43,8 @@ pub(super) fn certificates(
         if certificate.chain.has_failed() {
             found
                 .push(drifted(format!("{path} was not issued by {}", desired.issuer.name), remedy));
+        } else if certificate.serial.is_some_and(|serial| revoked.contains(&serial)) {
+            found.push(drifted(format!("the {role} certificate has been revoked"), remedy));
         } else if !certificate.key_matches {
             found.push(drifted(
                 format!("{role} certificate does not match its key {stem}.key"),
@@ -67,6 +75,7 @@ pub(super) fn certificates(
             || !has_addresses(role, &ip_addresses, &expected_names.ip_addresses)
             || (certificate.common_name == ROOT_USER) != (expected_names.common_name == ROOT_USER)
             || has_other_lifetime(certificate, desired.certificate_lifetime_s)
+            || (desired.issuer.keeps_serials && !certificate.has_credential)
             || desired.change.replaced.contains(&certificate.fingerprint)
         {
             found.push(requested(remedy));

@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use formats::etcd::{configuration::Configuration, member::may_have_read};
+use formats::{
+    etcd::{configuration::Configuration, member::may_have_read},
+    pki::revocation::OPTIONS,
+};
 
 use crate::{
     config::node::Node,
@@ -15,6 +18,7 @@ use crate::{
             files::{self, InitialState, effective, significant_lines},
             gateway::GatewayFiles,
             layout::Part,
+            revocation,
         },
         spec::trust::roots_path,
     },
@@ -40,7 +44,7 @@ pub(super) fn written(
     let node = &desired.nodes[key];
     let unit = host.units.get(&names::unit(&desired.name, key));
     for file in layout.files(Part::MemberFiles) {
-        if compaction::is_new(desired, host, &file.path) {
+        if is_new_timer(desired, host, &file.path) {
             found.push(requested(Remedy::Write));
             continue;
         }
@@ -73,6 +77,15 @@ pub(super) fn written(
     if obsolete_paths.any(is_ours) {
         found.push(requested(Remedy::Write));
     }
+}
+
+/// Whether the file at `path` is a unit that a cluster may lack because it is older, and the host
+/// has never had it. That is not drift.
+fn is_new_timer(desired: &Desired, host: &HostFacts, path: &str) -> bool {
+    let mut units = compaction::files(desired).into_iter().chain(revocation::files(desired));
+    !host.files.contains_key(path)
+        && !host.deleted.iter().any(|deleted| deleted == path)
+        && units.any(|unit| unit.path == path)
 }
 
 /// `is_up` is whether the member of a bootstrapped cluster is running. If so, a version change is
@@ -121,7 +134,11 @@ fn configuration(
     }
     let state = |text| Configuration::parse(text).get("initial-cluster-state");
     let state_differs = state(fact.content.as_deref().unwrap_or_default()) != state(&file.content);
-    (differs || state_differs).then(|| requested(remedy))
+    let lacks_crl = OPTIONS.iter().any(|option| {
+        let has_option = |text| Configuration::parse(text).get(option).is_some();
+        has_option(&file.content) && !has_option(fact.content.as_deref().unwrap_or_default())
+    });
+    (differs || state_differs || lacks_crl).then(|| requested(remedy))
 }
 
 /// Whether the member may be running with the file's current contents.
@@ -174,6 +191,10 @@ fn differences(
         // 0.2.1 wrote the file without the gateway option, and a provider upgrade must not restart
         // members.
         names.retain(|name| *name != GATEWAY);
+    }
+    if !is_edited {
+        // The restart that enables the CRL can wait, so it has a finding of its own.
+        names.retain(|name| !OPTIONS.contains(&name.as_str()) || actual.contains_key(*name));
     }
     names
         .into_iter()

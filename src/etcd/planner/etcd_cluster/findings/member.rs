@@ -1,6 +1,5 @@
 //! Findings about the member itself: its membership, data, unit, health and options.
 
-use crate::observation::facts::EtcdFact;
 use formats::etcd::quorum::Quorum;
 
 use crate::{
@@ -9,7 +8,7 @@ use crate::{
         change::Desired,
         findings::{Finding, Remedy, drifted, requested, space::space_remedy},
         names,
-        render::files::fingerprint,
+        render::files::has_fingerprint,
         state::{
             cluster::ClusterState, corruption::verdict, hosts::machines::no_address,
             inputs::membership::Standing, network::peer_urls::outdated,
@@ -17,7 +16,7 @@ use crate::{
     },
     host::drop_in,
     name::NodeKey,
-    observation::facts::{HostFacts, UnitFact},
+    observation::facts::{EtcdFact, HostFacts, UnitFact},
     release::{archive::Project, binaries::archive_mismatch},
 };
 
@@ -39,7 +38,7 @@ pub(super) fn running(
     let restart = unit.and_then(|unit| {
         let started_with = manifest.map(|manifest| manifest.started_with);
         let options_changed =
-            started_with.is_some_and(|hash| hash != fingerprint(desired, key, node));
+            started_with.is_some_and(|hash| !has_fingerprint(&hash, desired, key));
         let runs_other_version = state.runs_other_version(key);
         restart_finding(desired, host, unit, &name, options_changed, runs_other_version)
     });

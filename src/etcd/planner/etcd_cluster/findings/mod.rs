@@ -70,6 +70,7 @@ pub(crate) enum Remedy {
     FreeSpace(SpaceRemedy),
     Relocate,
     Rebuild,
+    Revoke,
     Finish,
     Claim,
 }
@@ -222,11 +223,11 @@ fn findings(
     let phase = if bootstrapped { InitialState::Existing } else { InitialState::New };
     let layout = layout(desired, key, phase, "");
     host::prepared(desired, &layout, host, &mut found);
-    found.extend(revocation::lists(state, &layout, host));
+    found.extend(revocation::lists(state, &layout, key, host));
     found.extend(token_key::finding(state, &desired.user, key));
     found.extend(tmpfiles::rule(desired, &layout, host));
     found.extend(host::binaries(desired, &layout, host));
-    certificates::certificates(desired, key, host, &mut found);
+    certificates::certificates(desired, key, host, &state.revoked(), &mut found);
     files::written(desired, &layout, key, host, bootstrapped, &mut found);
     found.extend(gateway::files(desired, key, host, bootstrapped));
     host::enabled(desired, key, host, &mut found);
@@ -235,7 +236,8 @@ fn findings(
         if !found.iter().any(|one| matches!(one.remedy, Remedy::Restart | Remedy::WriteAndRestart))
             && state.is_up(key)
         {
-            found.extend(files::loaded_edit(desired, key, host));
+            let restart = || revocation::restart(state, key);
+            found.extend(files::loaded_edit(desired, key, host).or_else(restart));
         }
     } else {
         member::starting(state, key, &mut found);

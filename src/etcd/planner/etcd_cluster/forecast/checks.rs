@@ -122,6 +122,7 @@ fn needs_root_role(view: &View<Desired>, state: &ClusterState<'_>, plan: &Plan) 
         | Step::IssueCertificate { .. }
         | Step::WriteFiles { .. }
         | Step::EnableUnits { .. }
+        | Step::Revoke { .. }
         | Step::RestoreMembers { .. }
         | Step::ForceNewCluster { .. }
         | Step::SetOldDataAside { .. }

@@ -251,6 +251,7 @@ fn start_member(stage: &Desired, key: &NodeKey, host: &mut HostFacts) {
     });
     let noted = NotedFields {
         started_with: fingerprint(stage, key, &stage.nodes[key]),
+        checks_revocation: stage.checks_revocation,
         restart_trigger: stage.restart_trigger.clone(),
         bootstrapped: true,
         restored,

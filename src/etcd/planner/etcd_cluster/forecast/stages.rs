@@ -119,7 +119,8 @@ impl StageWalks {
         let mut plan = plan_with(stage, facts, Ca::of(stage));
         // The expected facts do not model what these steps install, so the table would plan them in
         // every stage.
-        plan.steps.retain(|step| !(prepares_host(step) && self.steps.contains(step)));
+        let is_repeated = |step: &Step| prepares_host(step) || matches!(step, Step::Revoke { .. });
+        plan.steps.retain(|step| !(is_repeated(step) && self.steps.contains(step)));
         if self.blocked.is_empty() {
             self.blocked.clone_from(&plan.blocked);
         }

@@ -14,7 +14,7 @@ use crate::{
                 restart_all,
             },
         },
-        render::{files::fingerprint, running::has_ownership_mismatch},
+        render::{files::has_fingerprint, running::has_ownership_mismatch},
         state::{
             cluster::ClusterState,
             network::peer_urls::{is_renamed, must_start_at_old_address},
@@ -182,8 +182,7 @@ fn defers_files(state: &ClusterState<'_>, findings: &Findings<'_>, key: &NodeKey
     };
     // The configuration of its last start is known to work.
     let is_proven = state.manifest(key).is_some_and(|manifest| {
-        manifest.started_with == fingerprint(desired, key, &desired.nodes[key])
-            && !state.runs_other_version(key)
+        has_fingerprint(&manifest.started_with, desired, key) && !state.runs_other_version(key)
     });
     // A member that is not serving and has broken files has nothing to lose.
     let is_broken = finding.drift.is_some() && !state.is_healthy(key);

@@ -5,8 +5,8 @@ use crate::etcd_cluster::phases::{
     guards::{check_ports, detect_split_brain, verify_hosts},
     join_after_quorum,
     members::{
-        bootstrap, join_members, move_data, reconnect, remove_members, restart_all, start_members,
-        update_peer_urls,
+        bootstrap, join_members, move_data, reconnect, remove_members, restart_all, revoke,
+        start_members, update_peer_urls,
     },
     migrate, operation, prepare_hosts,
     recovery::{compact, defragment_recovered, disarm_alarm, repair_corruption, restore},
@@ -105,6 +105,8 @@ pub(crate) const PHASES: &[Phase] = &[
     // Again, for a stopped member that has moved instead of starting.
     Phase::Steps(When::Existing, defragment_recovered::plan),
 
+    // After all changes of the member list, none of which waits for it.
+    Phase::Steps(When::Existing, revoke::plan),
     // Last, because it ends the chance to roll a migration back.
     Phase::Steps(When::Existing, migrate::remove_old_members),
 

@@ -5,7 +5,6 @@ use crate::{
     etcd_cluster::change::Desired,
     host::rendered_file::{RenderedFile, unit_path},
     name::Name,
-    observation::facts::HostFacts,
     pki::renewal::{TIMER_HELPER, sandbox},
 };
 
@@ -50,14 +49,6 @@ pub(crate) fn unwanted(desired: &Desired) -> Vec<String> {
     let [timer, service] = units(&desired.name);
     let link = format!("timers.target.wants/{timer}");
     vec![unit_path(&timer), unit_path(&service), unit_path(&link)]
-}
-
-/// Whether the file at `path` is one of the units, and the host has never had it. That is not
-/// drift.
-pub(crate) fn is_new(desired: &Desired, host: &HostFacts, path: &str) -> bool {
-    units(&desired.name).iter().any(|unit| unit_path(unit) == path)
-        && !host.files.contains_key(path)
-        && !host.deleted.iter().any(|deleted| deleted == path)
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt::Write as _};
 
-use formats::pki::role::Role;
+use formats::pki::{revocation::OPTIONS, role::Role};
 
 use crate::{
     config::{address, node::Node},
@@ -154,9 +154,23 @@ pub(crate) fn effective(desired: &Desired, key: &NodeKey, node: &Node) -> BTreeM
 }
 
 /// SHA-256 of the effective options. Directories are excluded, because a restart does not change
-/// them.
+/// them, and so is the CRL, whose restart can wait.
 pub fn fingerprint(desired: &Desired, key: &NodeKey, node: &Node) -> String {
+    fingerprint_without(&OPTIONS, desired, key, node)
+}
+
+/// Whether `recorded` is the [`fingerprint`] of these options. A stored one may include the CRL of
+/// the client port.
+pub(crate) fn has_fingerprint(recorded: &str, desired: &Desired, key: &NodeKey) -> bool {
+    let mut variants = [&OPTIONS[..], &OPTIONS[1..]].into_iter();
+    variants.any(|left_out| {
+        recorded == fingerprint_without(left_out, desired, key, &desired.nodes[key])
+    })
+}
+
+fn fingerprint_without(left_out: &[&str], desired: &Desired, key: &NodeKey, node: &Node) -> String {
     let mut options = effective(desired, key, node);
+    options.retain(|name, _| !left_out.contains(&name.as_str()));
     options.remove("wal-dir");
     if desired.adoption.keeps_gateway {
         // The fingerprint that 0.2.1 recorded for the same configuration.
@@ -260,7 +274,7 @@ fn tls(desired: &Desired, key: &NodeKey) -> Vec<Block> {
         ("client-transport-security", block(Role::Server, Role::Client)),
         ("peer-transport-security", block(Role::Peer, Role::Peer)),
     ];
-    blocks.extend(revocation::block(desired));
+    blocks.extend(revocation::blocks(desired));
     blocks
 }
 
@@ -306,14 +320,16 @@ fn unit(desired: &Desired, key: &NodeKey, phase: InitialState) -> String {
         "# Written by terraform-provider-etcd.\n[Unit]\nDescription=etcd member {member}\n\
          Documentation=https://etcd.io/docs\nAfter=network-online.target time-sync.target \
          nss-user-lookup.target\nWants=network-online.target\n{mounts}{assertion}\n[Service]\n\
-         Type=notify\nUser={user}\nGroup={group}\n{needs_database}ExecStart={binary} \
-         --config-file={configuration}\nExecStop=-+{TIMER_HELPER} stop {configuration}\n\
+         Type=notify\nUser={user}\nGroup={group}\n{needs_database}{restores_crl}\
+         ExecStart={binary} --config-file={configuration}\n\
+         ExecStop=-+{TIMER_HELPER} stop {configuration}\n\
          {NO_PROXY}\nRestart=always\nRestartSec=2s\nTimeoutStartSec=infinity\nTimeoutStopSec=90s\n\
          LimitNOFILE=65536\nNice=-5\nIOSchedulingClass=best-effort\nIOSchedulingPriority=0\n\
          OOMScoreAdjust=-900\nNoNewPrivileges=yes\nRestrictSUIDSGID=yes\nProtectSystem=full\n\
          ProtectHome=yes\nPrivateTmp=yes\nPrivateDevices=yes\nCapabilityBoundingSet=\n\n[Install]\n\
          WantedBy=multi-user.target\n",
         member = names::member(&desired.name, key),
+        restores_crl = revocation::before_start(desired),
         user = desired.user,
         group = names::GROUP,
         binary = desired.binary_link().0,

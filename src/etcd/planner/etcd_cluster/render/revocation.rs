@@ -1,36 +1,55 @@
-//! What a member needs to reject revoked client certificates.
+//! What a member needs to reject revoked certificates.
 
-use std::collections::BTreeSet;
-
-use formats::pki::revocation::{OPTION, copy_path, crl_path};
+use formats::pki::revocation::{OPTIONS, crl_path};
 
 use crate::{
-    etcd_cluster::change::Desired,
+    etcd_cluster::{
+        change::Desired,
+        names,
+        state::{cluster::ClusterState, revocation::required},
+    },
     host::{
         item::Item,
         rendered_file::{RenderedFile, unit_path},
     },
+    name::NodeKey,
     options::quote,
+    pki::renewal::{TIMER_HELPER, sandbox},
 };
 
-/// The revocation list with at least these serial numbers. It must precede the configuration file.
-pub fn revocation_list(desired: &Desired, serials: BTreeSet<u64>) -> Option<Item> {
-    desired.checks_revocation.then(|| Item::Revocations { cluster: desired.name.clone(), serials })
+/// The revocation list of a node, which must precede the configuration file. That of a running
+/// member stays behind until its connections have been closed.
+pub fn revocation_list(state: &ClusterState<'_>, key: &NodeKey) -> Option<Item> {
+    state.desired.checks_revocation.then(|| Item::Revocations {
+        cluster: state.desired.name.clone(),
+        serials: required(state),
+        is_provisional: state.is_bootstrapped() && state.is_up(key),
+    })
 }
 
-/// The block of the configuration file that names the CRL.
-pub(super) fn block(desired: &Desired) -> Option<(&'static str, Vec<(&'static str, String)>)> {
-    let option = (OPTION.1, quote(&crl_path(&desired.name)));
-    desired.checks_revocation.then(|| (OPTION.0, vec![option]))
+/// The blocks of the configuration file that name the CRL.
+pub(super) fn blocks(desired: &Desired) -> Vec<(&'static str, Vec<(&'static str, String)>)> {
+    let options = OPTIONS.iter().filter(|_| desired.checks_revocation);
+    let options = options.filter_map(|option| option.split_once('.'));
+    options.map(|(block, key)| (block, vec![(key, quote(&crl_path(&desired.name)))])).collect()
 }
 
-/// The timer that restores a deleted CRL, without which etcd rejects every client.
+/// The line of the member's unit that restores the CRL. `-` keeps a failure from failing the start,
+/// and `+` runs it as root.
+pub(super) fn before_start(desired: &Desired) -> String {
+    if !desired.checks_revocation {
+        return String::new();
+    }
+    format!("ExecStartPre=-+{TIMER_HELPER} restore-crl {}\n", desired.name)
+}
+
+/// The timer that restores a missing or damaged CRL, with which etcd rejects everyone.
 pub fn revocation_timer(desired: &Desired) -> Option<String> {
     let timer = format!("{}.timer", stem(desired));
     desired.checks_revocation.then_some(timer)
 }
 
-/// The timer, its service and its link, which must not exist without `certificate_revocation`.
+/// The timer, its service and its link, which must not exist with `certificate_revocation = false`.
 pub(super) fn unwanted(desired: &Desired) -> Vec<String> {
     if desired.checks_revocation {
         return Vec::new();
@@ -48,23 +67,22 @@ fn stem(desired: &Desired) -> String {
 }
 
 /// The timer and its service.
-pub(super) fn files(desired: &Desired) -> Vec<RenderedFile> {
+pub(crate) fn files(desired: &Desired) -> Vec<RenderedFile> {
     let Some(name) = revocation_timer(desired) else {
         return Vec::new();
     };
     let cluster = &desired.name;
-    let crl = crl_path(cluster);
-    let copy = copy_path(cluster);
     let timer = format!(
         "# Written by terraform-provider-etcd.\n[Unit]\n\
-         Description=Check that the CRL of etcd cluster {cluster} exists\n\n[Timer]\n\
+         Description=Check the CRL of etcd cluster {cluster}\n\n[Timer]\n\
          OnCalendar=minutely\nAccuracySec=1s\n\n[Install]\nWantedBy=timers.target\n"
     );
-    // LogLevelMax keeps each skipped run out of the journal.
+    // LogLevelMax keeps the runs that change nothing out of the journal.
     let service = format!(
         "# Written by terraform-provider-etcd.\n[Unit]\nDescription=Restore the CRL of etcd \
-         cluster {cluster}\nConditionFileNotEmpty=!{crl}\n\n[Service]\nType=oneshot\n\
-         LogLevelMax=notice\nExecStart=install -m 0644 {copy} {crl}\n"
+         cluster {cluster}\n\n[Service]\nType=oneshot\nLogLevelMax=notice\nSyslogLevel=notice\n\
+         ExecStart={TIMER_HELPER} restore-crl {cluster}\n{}",
+        sandbox("CAP_CHOWN CAP_DAC_READ_SEARCH CAP_FOWNER", names::TLS)
     );
     vec![
         RenderedFile::unit(&format!("{}.service", stem(desired)), service),
@@ -84,8 +102,8 @@ mod tests {
     fn the_timer_is_removed_only_without_revocation() {
         let timer = Item::Absent(unit_path("restore-crl-etcd-k8s.timer"));
         let items = |desired: &Desired| written(desired, &key("1"), InitialState::Existing);
-        let off = desired(3);
-        let on = off.with(|next| next.checks_revocation = true);
+        let on = desired(3);
+        let off = on.with(|next| next.checks_revocation = false);
         assert!(items(&off).contains(&timer));
         assert!(!items(&on).contains(&timer));
     }

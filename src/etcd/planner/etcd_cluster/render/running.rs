@@ -6,7 +6,7 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         names,
-        render::files::fingerprint,
+        render::files::has_fingerprint,
         state::{cluster::ClusterState, inputs::manifest::disks_on},
     },
     host::drop_in,
@@ -71,9 +71,8 @@ pub fn running_config<'a>(state: &ClusterState<'a>, key: &NodeKey) -> Cow<'a, De
 
 /// Whether a member has been restarted with its configured options, including its addresses.
 pub(crate) fn started_with_desired_options(state: &ClusterState<'_>, key: &NodeKey) -> bool {
-    let expected = fingerprint(state.desired, key, &state.desired.nodes[key]);
     let manifest = state.manifest(key);
-    manifest.is_some_and(|manifest| manifest.started_with == expected)
+    manifest.is_some_and(|manifest| has_fingerprint(&manifest.started_with, state.desired, key))
 }
 
 /// The members that may be why there is no quorum: their peers expect them at a new address, but

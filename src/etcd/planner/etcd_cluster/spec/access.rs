@@ -30,8 +30,8 @@ pub(crate) enum Caller {
     ClientWithSans,
     HttpClient,
     RevokedClient,
-    /// Its certificate is indistinguishable from that of a former member (ADR 37).
     Member,
+    FormerMember,
     NeighbourClient,
     NeighbourMember,
     Nameless,
@@ -42,12 +42,13 @@ pub(crate) enum Caller {
 }
 
 impl Caller {
-    pub(crate) const ALL: [Self; 12] = [
+    pub(crate) const ALL: [Self; 13] = [
         Self::OwnClient,
         Self::ClientWithSans,
         Self::HttpClient,
         Self::RevokedClient,
         Self::Member,
+        Self::FormerMember,
         Self::NeighbourClient,
         Self::NeighbourMember,
         Self::Nameless,
@@ -62,8 +63,9 @@ impl Caller {
             Self::OwnClient => "clients that a certificate identifies",
             Self::ClientWithSans => "client certificates with additional names",
             Self::HttpClient => "HTTP clients, such as Patroni",
-            Self::RevokedClient => "revoked certificates",
-            Self::Member => "certificates of current and former members",
+            Self::RevokedClient => "withdrawn client certificates",
+            Self::Member => "certificates of members",
+            Self::FormerMember => "certificates of removed members",
             Self::NeighbourClient => "clients of the CA's other clusters",
             Self::NeighbourMember => "members of the CA's other clusters",
             Self::Nameless => "certificates without subject alternative names",
@@ -136,6 +138,7 @@ impl AccessPolicy {
             // etcd's gateway ignores the common name.
             Caller::HttpClient => (self.serves_http, Access::MustLogIn),
             _ if is_password => (true, Access::MustLogIn),
+            Caller::FormerMember => (!self.checks_revocation, self.of(Caller::Member)),
             Caller::Member if self.are_members_root => (true, Access::Root),
             Caller::OwnClient | Caller::Member => (true, Access::User),
             Caller::ClientWithSans => (!is_constrained, Access::User),
@@ -160,14 +163,6 @@ impl AccessPolicy {
     /// The warning about a combination of settings that is unsafe or has no effect.
     pub(crate) fn combination_warning(self) -> Option<Diagnostic> {
         match self.admission {
-            Admission::Password if self.checks_revocation => Some(
-                Diagnostic::warning(
-                    "certificate_revocation has no effect on password-only clients",
-                    "Members do not ask for certificates, so a revoked client can still log in.",
-                )
-                .with_hint("Remove certificate_revocation, and withdraw access in etcd_rbac.")
-                .at(Config::CERTIFICATE_REVOCATION),
-            ),
             Admission::WholeCa if self.are_members_root => Some(
                 Diagnostic::warning(
                     "Other clusters of the CA can administer this cluster",

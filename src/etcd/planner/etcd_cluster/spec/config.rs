@@ -45,9 +45,9 @@ pub struct Config {
     /// client. Changing it triggers a rolling restart. Default: the root of `issuer`.
     #[tf(optional)]
     pub trusted_roots: List<String>,
-    /// Whether members reject [revoked client
-    /// certificates](../guides/certificates.md#revoke-client-certificates). Changing it triggers a
-    /// rolling restart. Default: `false`.
+    /// Whether members reject [revoked
+    /// certificates](../guides/certificates.md#revoke-certificates), including those of removed
+    /// members. Changing it triggers a rolling restart. Default: `true`.
     #[tf(optional)]
     pub certificate_revocation: Attr<bool>,
     /// Which clients can connect: `cluster`, those with a certificate for this cluster; `ca`, those

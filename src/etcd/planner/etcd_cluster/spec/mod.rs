@@ -83,6 +83,8 @@ pub struct Spec {
     pub is_password_only: bool,
     /// Whether members reject revoked client certificates.
     pub checks_revocation: bool,
+    /// `certificate_revocation` is set to `true`, rather than omitted.
+    pub demands_revocation: bool,
     /// Whether the client port checks the name in a certificate.
     pub client_names: ClientNames,
     /// Hour of the day (UTC) for scheduled defragmentation, if enabled.

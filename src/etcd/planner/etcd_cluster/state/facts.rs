@@ -3,7 +3,7 @@
 
 use std::{borrow::Cow, collections::BTreeSet};
 
-use formats::etcd::configuration::Configuration;
+use formats::{etcd::configuration::Configuration, pki::serial::Serial};
 
 use crate::{
     etcd_cluster::{
@@ -16,7 +16,10 @@ use crate::{
         },
     },
     name::NodeKey,
-    observation::facts::{EtcdFact, Fact, HostFacts, MemberFact, PortConflict, UnitFact},
+    observation::{
+        facts::{EtcdFact, Fact, HostFacts, MemberFact, PortConflict, UnitFact},
+        holdings::Holdings,
+    },
 };
 
 impl<'a> ClusterState<'a> {
@@ -132,8 +135,12 @@ impl<'a> ClusterState<'a> {
         self.observed.members()
     }
 
-    pub(crate) fn revoked(&self) -> BTreeSet<u64> {
+    pub(crate) fn revoked(&self) -> BTreeSet<Serial> {
         self.observed.revoked()
+    }
+
+    pub(crate) fn holdings(&self) -> &Holdings {
+        &self.observed.holdings
     }
 
     pub(crate) fn is_gone(&self) -> bool {

@@ -12,6 +12,7 @@ pub(crate) mod network;
 pub(crate) mod old_cluster;
 pub(crate) mod permission;
 pub(crate) mod quota;
+pub(crate) mod revocation;
 pub(crate) mod safety;
 pub(crate) mod split_brain;
 pub(crate) mod status;

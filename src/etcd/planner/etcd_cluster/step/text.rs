@@ -69,6 +69,11 @@ fn sentence(step: &Step) -> String {
             defragmentation(&format!("node {node}"), *tolerance)
         }
         Step::Compact { .. } => COMPACTION.to_owned(),
+        Step::Revoke { nodes } => format!(
+            "revoke the withdrawn certificates on {}, and close the client connections of one \
+             member at a time; other clients reconnect",
+            list(nodes)
+        ),
         Step::Disarm { .. } => "disarm the NOSPACE alarm".to_owned(),
         Step::DisarmCorrupt { .. } => {
             "disarm the CORRUPT alarm: all members have the same data".to_owned()

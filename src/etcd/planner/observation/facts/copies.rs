@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use formats::backup::BucketCopy;
+use formats::{backup::BucketCopy, pki::serial::Serial};
 use serde::{Deserialize, Serialize};
 
 /// The copies are read only while no member is healthy, and before a recovery.
@@ -18,7 +18,7 @@ pub struct CopiesFact {
     pub member_revision: Option<i64>,
     /// The serial numbers in the revocation lists beside those databases. `None` without a list.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub revoked: Option<BTreeSet<u64>>,
+    pub revoked: Option<BTreeSet<Serial>>,
     /// Whether an unfinished restore has built data that only needs to be installed.
     #[serde(default)]
     pub has_built_data: bool,

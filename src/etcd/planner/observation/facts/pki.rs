@@ -1,7 +1,8 @@
 //! Certificates and certificate authorities.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use formats::pki::serial::Serial;
 use serde::{Deserialize, Serialize};
 
 use super::check_result::CheckResult;
@@ -48,6 +49,17 @@ pub struct CertificateFact {
     /// The earliest expiry in the certificate's chain; 0 in facts from older versions.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub chain_not_after_ms: i64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub serial: Option<Serial>,
+    /// The serial numbers of the other certificates in its file.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub issuer_serials: BTreeSet<Serial>,
+    /// Hex SHA-256 of its public key.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub key_fingerprint: String,
+    /// Whether its renewals keep the serial number.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_credential: bool,
 }
 
 impl CertificateFact {
@@ -106,6 +118,13 @@ pub struct CaFact {
     /// versions.
     #[serde(default)]
     pub lacks_name: bool,
+    /// Whether `ca.json` lacks a provisioner for renewals, or does not match
+    /// `renew_endpoint_users`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_outdated_provisioners: bool,
+    /// Describes the consumers for whose timers step-ca still serves `/renew`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub renew_endpoint_users: Vec<String>,
     /// Whether the root's file has further certificates, which step-ca would trust.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_extra_roots: bool,

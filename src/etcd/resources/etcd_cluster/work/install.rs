@@ -27,8 +27,7 @@ impl ClusterWork<'_> {
             key,
             &mut items,
         );
-        let revoked = &self.revoked | &lock_ignoring_poison(&self.last_observed).revoked();
-        items.extend(cluster::revocation_list(desired, revoked));
+        items.extend(cluster::revocation_list(&self.state(), key));
         items.extend(cluster::next_disks(&self.state(), key));
         let mut request = self.request(items);
         request.claims_ports = true;
@@ -113,7 +112,9 @@ impl ClusterWork<'_> {
         while !self.may_hold_data() {
             tokio::time::sleep(Duration::from_secs(2)).await;
             if let Ok((facts, _)) = self.observe_hosts().await {
-                self.record_observation(cluster::Observed::of(facts).with_revoked(&self.revoked));
+                self.record_observation(
+                    cluster::Observed::of(facts).with_certificates_of(&self.certificates),
+                );
             }
         }
         std::future::pending().await

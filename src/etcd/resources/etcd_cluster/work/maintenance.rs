@@ -25,6 +25,7 @@ impl ClusterWork<'_> {
             etcd: Some(EtcdQuery { timeout_ms: LIMIT_MS, ..observe::member(self.desired, key) }),
             work: work.into(),
             version: version.to_owned(),
+            configuration_path: String::new(),
         };
         let response = self.hosts.call(key, "Maintain", rpc!(maintain, request)).await?;
         Ok(ensured(response.outcome()))

@@ -6,6 +6,7 @@ mod members;
 mod reconnect;
 mod removal;
 mod restore;
+mod revoke;
 mod rollout;
 mod roots;
 mod signing;
@@ -20,6 +21,7 @@ use std::{
     sync::Mutex,
 };
 
+use formats::mutex::lock_ignoring_poison;
 use futures::future::{BoxFuture, OptionFuture, join};
 use host::proto::{EnsureRequest, maintain_request::Work as Maintenance};
 use planner::{
@@ -30,16 +32,14 @@ use planner::{
     host::item::Item,
     name::NodeKey,
 };
+pub(super) use rollout::{converge_once, run};
 use runtime::{
     diagnostics::HostError,
     executor::{Ensure, Next, Retry, Work},
 };
 use semver::Version;
-use tokio::{sync::OnceCell, time::Instant};
-
-use formats::mutex::lock_ignoring_poison;
-pub(super) use rollout::{converge_once, run};
 use step_log::StepLog;
+use tokio::{sync::OnceCell, time::Instant};
 
 use crate::{
     etcd_cluster::{EtcdCluster, ca_firewalls, observe},
@@ -66,8 +66,8 @@ struct ClusterWork<'a> {
     job: &'a Job<'a, EtcdCluster>,
     hosts: &'a Hosts,
     desired: &'a Desired,
-    /// The certificates that were known to be revoked when the change began.
-    revoked: BTreeSet<u64>,
+    /// What was known of certificates and revocations when the change began.
+    certificates: Observed,
     run: Mutex<Run>,
     steps: StepLog<'a>,
     last_observed: Mutex<Observed>,
@@ -103,7 +103,9 @@ impl<'a> ClusterWork<'a> {
             job,
             hosts: &job.target.hosts,
             desired,
-            revoked: &job.view.known.revoked() | &job.view.observed.revoked(),
+            certificates: Observed::default()
+                .with_certificates_of(&job.view.known)
+                .with_certificates_of(&job.view.observed),
             run: Mutex::new(run),
             steps: StepLog::default(),
             awaited_version: None,
@@ -118,7 +120,7 @@ impl<'a> ClusterWork<'a> {
             root: OnceCell::new(),
             token_key_source: OnceCell::new(),
         };
-        work.record_observation(observed.clone());
+        work.record_observation(observed.clone().with_certificates_of(&work.certificates));
         work
     }
 
@@ -195,7 +197,7 @@ impl Work for ClusterWork<'_> {
             let (mut facts, mut failures) =
                 self.job.locked.observe(|| self.observe_hosts()).await??;
             ca_firewalls::add(&self.job.target.ca, &mut facts).await;
-            let observed = Observed::of(facts).with_revoked(&self.revoked);
+            let observed = Observed::of(facts).with_certificates_of(&self.certificates);
             let is_observed = observed.hosts.values().any(|fact| fact.known().is_some());
             if (lock_ignoring_poison(&self.run).needs_every_host(&observed) || !is_observed)
                 && !failures.is_empty()
@@ -378,6 +380,7 @@ impl ClusterWork<'_> {
             Step::PromoteLearner { node, member_id } => {
                 self.promote(node, require_member_id(*member_id)?).await
             }
+            Step::Revoke { nodes } => Ok(self.revoke(nodes).await),
             Step::ClaimCreation { node } => self.job.claim(node).await,
         }
     }

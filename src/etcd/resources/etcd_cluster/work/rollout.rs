@@ -210,6 +210,7 @@ impl<'a, 'b> Apply<'a, 'b> {
             has_started: self.has_started,
             archives: archives.collect(),
             generation: None,
+            has_all_holdings: false,
         }
     }
 }

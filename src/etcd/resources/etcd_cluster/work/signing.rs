@@ -6,6 +6,7 @@ use host::proto::ObserveRequest;
 use planner::{
     etcd_cluster::{self as cluster, Desired, Observed, Role, names},
     name::NodeKey,
+    observation::holdings::Holding,
 };
 use runtime::{diagnostics::HostError, executor::Ensure};
 
@@ -62,7 +63,14 @@ impl ClusterWork<'_> {
         let sources = last.host(key).map(|host| host.sources.clone());
         let sources = sources.unwrap_or_default();
         let desired = self.current_configuration(key);
+        let path = desired.certificate_stem(key, role.as_str()) + ".crt";
+        let present =
+            last.host(key).and_then(|host| Holding::of(key, host.certificates.get(&path)?));
+        let is_revoked = present.as_ref().is_some_and(|one| last.revoked().contains(&one.serial));
         let order = Order {
+            current: present.filter(|_| !is_revoked),
+            // A running member could not do without its key until the CA has signed.
+            replaces_key: is_revoked && self.state().absent().contains(&key),
             external_ca: Provisioner::of(
                 &self.desired.issuer,
                 &self.job.config.issuer,

@@ -132,7 +132,7 @@ impl ClusterWork<'_> {
         self.write_with_note(key, Note::TakenOver, self.request(Vec::new())).await?;
         self.request_takeover(key, &origin, true).await?;
         let mut items = cluster::prepared(self.desired, key, root);
-        items.extend(cluster::revocation_list(self.desired, self.revoked.clone()));
+        items.extend(cluster::revocation_list(&self.state(), key));
         items.extend(cluster::remove_borrowed_client(self.desired, key));
         items.extend(cluster::written(self.desired, key, InitialState::Existing));
         let mut request = self.request(items);

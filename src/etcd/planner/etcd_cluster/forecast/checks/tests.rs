@@ -18,14 +18,13 @@ use crate::{
 fn view(before: &Desired, desired: Desired, fault: impl Fn(&mut Observed)) -> View {
     let mut facts = observed(before);
     fault(&mut facts);
+    let facts = facts.with_certificates_of(&observed(before));
     View {
         before: Some(before.clone()),
         known: facts.clone(),
         ..View::of(desired.with_previous(before), facts)
     }
 }
-
-const STAYS_VALID: &str = "warning: Cluster k8s: the certificates of a removed member stay valid";
 
 fn tuned(members: usize) -> Desired {
     let mut configured = desired(members);
@@ -170,7 +169,7 @@ fn replacing_dead_members_passes_because_they_leave_first() {
     desired.nodes.remove(&key("3"));
     let replaced = view(&before, desired, |observed| lose(observed, "3"));
     announces(&replaced, "add node 4 as a learner");
-    assert_eq!(reported(&replaced), [STAYS_VALID]);
+    assert_eq!(reported(&replaced), [""; 0]);
     let five = running(5, "3.5.21");
     let wiped = view(&five, five.clone(), |observed| {
         lose_data(&five, observed, "4");
@@ -194,11 +193,7 @@ fn a_missing_role_fails_only_plans_that_need_it() {
     for configured in
         [running(4, "3.6.16"), running(2, "3.6.16"), running(3, "3.6.15"), running(3, "3.7.3")]
     {
-        let warning = (configured.nodes.len() < 3).then(|| STAYS_VALID.to_owned());
-        assert_eq!(
-            found(configured),
-            warning.into_iter().chain([format!("error: {NEEDS_ROLE}")]).collect::<Vec<_>>()
-        );
+        assert_eq!(found(configured), [format!("error: {NEEDS_ROLE}")]);
     }
     assert_eq!(found(before.clone()), [""; 0]);
     assert_eq!(reported(&view(&desired(3), tuned(3), deny)), [""; 0]);

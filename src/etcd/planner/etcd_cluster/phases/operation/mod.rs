@@ -153,6 +153,7 @@ fn conflicts(
         | Remedy::Enable
         | Remedy::Await
         | Remedy::FreeSpace(_)
+        | Remedy::Revoke
         | Remedy::Finish
         | Remedy::Claim => false,
     }

@@ -113,8 +113,7 @@ fn gain_hint(caller: Caller, policy: AccessPolicy) -> Option<&'static str> {
              first."
         }
         (Caller::RevokedClient, _) => {
-            "Keep certificate_revocation until revoked certificates have expired, or rotate the CA \
-             first."
+            "Withdrawn certificates can be renewed, so rotate the CA first."
         }
         (Caller::Nameless, Admission::Constrained) => {
             "This provider issues no certificate without names. If the cluster trusts an imported \
@@ -217,12 +216,12 @@ mod tests {
             Hint: This provider issues no certificate without names. If the cluster trusts an imported or external CA, check that it has issued none; kubeadm does. First remove sans from every etcd_client_certificate of this cluster.
 
             Cluster k8s changes who has access
-            Gain access: revoked certificates.
-            Hint: Keep certificate_revocation until revoked certificates have expired, or rotate the CA first.
+            Gain access: withdrawn client certificates; certificates of removed members.
+            Hint: Withdrawn certificates can be renewed, so rotate the CA first.
 
             Cluster k8s changes who has access
-            Gain access: certificates of current and former members.
-            Can act as root: certificates of current and former members.
+            Gain access: certificates of members; certificates of removed members.
+            Can act as root: certificates of members; certificates of removed members.
             Hint: Give each service that uses a member's certificate an etcd_client_certificate. Members keep their keys, so if one was ever copied off its host, replace that member first.
 
             Other clusters of the CA can administer this cluster
@@ -230,20 +229,17 @@ mod tests {
             Hint: Admit only this cluster's certificates once all clients have one. Until then, keep other clusters off this CA.
             Cluster k8s changes who has access
             Gain access: clients of the CA's other clusters; members of the CA's other clusters; certificates without subject alternative names; certificates that a previous tool requested.
-            Can act as root: certificates of current and former members; members of the CA's other clusters.
+            Can act as root: certificates of members; certificates of removed members; members of the CA's other clusters.
 
-            certificate_revocation has no effect on password-only clients
-            Members do not ask for certificates, so a revoked client can still log in.
-            Hint: Remove certificate_revocation, and withdraw access in etcd_rbac.
             Cluster k8s changes who has access
             Gain access: users with a password but no certificate; anyone who can reach the port.
-            Lose access: clients that a certificate identifies; client certificates with additional names; certificates of current and former members.
+            Lose access: clients that a certificate identifies; client certificates with additional names; certificates of members.
             Hint: Keys need a login, but anyone can try passwords and read /metrics, so restrict the port with a firewall. First give every client a password in etcd_rbac, and add a user with the role root for operators. kube-apiserver cannot log in with a password.
 
             Cluster k8s changes who has access
-            Gain access: clients that a certificate identifies; client certificates with additional names; certificates of current and former members.
+            Gain access: clients that a certificate identifies; client certificates with additional names; certificates of members; certificates of removed members.
             Lose access: HTTP clients, such as Patroni; users with a password but no certificate; anyone who can reach the port.
-            Can act as root: certificates of current and former members.
+            Can act as root: certificates of members; certificates of removed members.
             Hint: Give each service that uses a member's certificate an etcd_client_certificate. Members keep their keys, so if one was ever copied off its host, replace that member first. To keep HTTP clients, set http_gateway = true. First give each password user an etcd_client_certificate with an empty common_name.
         "]].assert_eq(&texts.join("\n"));
     }

@@ -1,60 +1,57 @@
-//! States what access a member keeps after its removal (ADR 37).
+//! States what access a member keeps after its removal, if its revocation cannot end all (ADR 37).
 
-use formats::pki::role::Role;
 use model::Diagnostics;
 
 use crate::{
     config::node::NODES,
     etcd_cluster::{
         change::Desired,
-        spec::access::{Access, Caller},
-        state::cluster::ClusterState,
+        spec::trust::Trust,
+        state::{cluster::ClusterState, revocation},
     },
-    timestamp::rfc3339,
 };
 
-/// `known` has the hosts of the previous configuration.
+/// `state` has the hosts of the previous configuration.
 pub(crate) fn warn(before: &Desired, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
-    let removed = desired.change.former.iter().map(|former| {
-        let path = desired.certificate_stem(&former.key, Role::Client.as_str()) + ".crt";
-        let certificate = state
-            .host(&former.key)
-            .and_then(|host| host.certificates.get(&path))
-            .filter(|found| found.present);
-        let until = certificate.map_or_else(
-            || format!("for up to {} days", before.certificate_lifetime_s.div_ceil(86_400)),
-            |found| format!("until {}", rfc3339(found.not_after_ms)),
-        );
-        format!("The certificates of node {} ({}) are valid {until}.", former.key, former.host)
-    });
+    let former = &desired.change.former;
+    let removed = former.iter().map(|former| format!("node {} ({})", former.key, former.host));
     let removed: Vec<String> = removed.collect();
-    if removed.is_empty() {
+    let has_stable_serials = former.iter().all(|old| state.holdings().has_stable_serial(&old.key));
+    let mut lines = Vec::new();
+    if !desired.checks_revocation {
+        lines.push("Its certificates stay valid, because certificate_revocation is false.");
+    } else if !has_stable_serials {
+        lines.push(
+            "Its certificates get a new serial number at each renewal, so only those that a plan \
+             has observed are revoked.",
+        );
+    }
+    if revocation::is_deferred(&state.towards(before)) {
+        lines.push("The members check for revoked certificates only after their next restart.");
+    }
+    if before.trust == Trust::PreviousTool {
+        lines.push("The certificates of the previous tool cannot be revoked.");
+    }
+    if before.is_password_only {
+        lines.push(
+            "Its copy of the token key can log in as root until you switch password-only clients \
+             off and on again.",
+        );
+    }
+    if removed.is_empty() || lines.is_empty() {
         return;
     }
-    let (rights, also) = match before.access().of(Caller::Member) {
-        Access::MustLogIn => (
-            "root",
-            ", and switch password-only clients off and on again, which replaces the token key",
-        ),
-        Access::Root => ("root", ""),
-        Access::User | Access::Rejected => ("a client", ""),
-    };
     diagnostics
         .warning(
             NODES,
-            format!("Cluster {}: the certificates of a removed member stay valid", desired.name),
-            format!(
-                "{} The apply deletes the keys and renewal timers on a reachable host. Any other \
-                 copy has access as {rights}, cannot be revoked, and can be renewed until the CA \
-                 is rotated.",
-                removed.join(" ")
-            ),
+            format!("Cluster {}: a removed member may keep its access", desired.name),
+            format!("This applies to {}. {}", removed.join(", "), lines.join(" ")),
         )
-        .hint(format!(
-            "Erase the disks of an unreachable host, unless only its address has changed. If the \
-             keys may be in other hands, rotate the CA{also}."
-        ));
+        .hint(
+            "The apply deletes the keys on a reachable host. Erase the disks of any other. If the \
+             keys may be in other hands, rotate the CA.",
+        );
 }
 
 #[cfg(test)]
@@ -66,23 +63,25 @@ mod tests {
         observation::observed::Observed,
     };
 
+    fn warnings(before: &Desired, known: &Observed) -> Vec<String> {
+        let next = before.with(|next| drop(next.nodes.pop_last())).with_previous(before);
+        let mut diagnostics = Diagnostics::default();
+        warn(before, &ClusterState::new(&next, known), &mut diagnostics);
+        diagnostics.0.into_iter().map(|warning| warning.cause).collect()
+    }
+
     #[test]
-    fn a_removal_states_how_long_the_certificates_last_and_how_to_end_that() {
-        let before = desired(4).with(|next| next.admin_user = Some("root".to_owned()));
-        let warned = |count, known: &Observed| {
-            let mut diagnostics = Diagnostics::default();
-            warn(
-                &before,
-                &ClusterState::new(&desired(count).with_previous(&before), known),
-                &mut diagnostics,
-            );
-            diagnostics.0.into_iter().map(|diagnostic| diagnostic.detail()).collect::<String>()
-        };
-        assert_eq!(warned(5, &observed(&before)), "");
-        assert!(warned(3, &observed(&before)).contains("node 4 (10.0.1.14) are valid until "));
-        let unreachable = warned(3, &Observed::default());
-        for part in ["for up to 730 days", "has access as root", "rotate the CA."] {
-            assert!(unreachable.contains(part), "{unreachable}");
-        }
+    fn warns_only_of_the_access_that_a_revocation_cannot_end() {
+        let before = desired(3);
+        let unrecorded = observed(&before);
+        let known = unrecorded.clone().with_certificates_of(&unrecorded);
+        assert_eq!(warnings(&before, &known), [""; 0]);
+        assert!(warnings(&before, &unrecorded)[0].contains("only those that a plan has observed"));
+        let off = before.with(|next| next.checks_revocation = false);
+        assert_eq!(
+            warnings(&off, &known),
+            ["This applies to node 3 (10.0.1.13). Its certificates stay valid, because \
+              certificate_revocation is false."]
+        );
     }
 }

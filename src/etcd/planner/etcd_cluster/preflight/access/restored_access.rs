@@ -85,7 +85,7 @@ impl RestoredAccess {
         match (self.is_in_place, desired.checks_revocation, self.revoked) {
             (true, ..) | (_, false, 0) => rules,
             (_, false, count) => format!(
-                "{rules} Without certificate_revocation, revoked certificates ({count}) are \
+                "{rules} With certificate_revocation = false, revoked certificates ({count}) are \
                  accepted again."
             ),
             (_, true, count) if self.has_record => {

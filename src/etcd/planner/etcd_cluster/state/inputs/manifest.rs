@@ -40,6 +40,10 @@ pub struct Manifest {
     /// SHA-256 of the options with which an apply last started the member. Empty while a restart is
     /// pending.
     pub started_with: String,
+    /// Whether the member was last started with a CRL on both ports. `started_with` leaves that
+    /// out, so that the restart for it can wait.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub checks_revocation: bool,
     /// The cluster has reached its first quorum. From then on, a member with a missing disk must
     /// not start empty.
     pub bootstrapped: bool,
@@ -90,6 +94,7 @@ pub struct Manifest {
 pub(crate) struct NotedFields {
     /// As [`Manifest::started_with`].
     pub(crate) started_with: String,
+    pub(crate) checks_revocation: bool,
     /// As [`Manifest::restart_trigger`].
     pub(crate) restart_trigger: Option<String>,
     /// As [`Manifest::bootstrapped`].
@@ -123,6 +128,7 @@ impl Manifest {
     pub(crate) fn noted(&self) -> NotedFields {
         NotedFields {
             started_with: self.started_with.clone(),
+            checks_revocation: self.checks_revocation,
             restart_trigger: self.restart_trigger.clone(),
             bootstrapped: self.bootstrapped,
             incarnation: self.incarnation,
@@ -153,6 +159,7 @@ impl Manifest {
             plaintext_client_port: desired.migration.plaintext_client_port,
             issuer: desired.issuer.name.to_string(),
             started_with: noted.started_with.clone(),
+            checks_revocation: noted.checks_revocation,
             restart_trigger: noted.restart_trigger.clone(),
             bootstrapped: noted.bootstrapped,
             incarnation: noted

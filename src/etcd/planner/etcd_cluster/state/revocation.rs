@@ -1,0 +1,122 @@
+//! Which certificates the members must reject, and whether they do (ADRs 24 and 37).
+//!
+//! When node 3 is removed, its numbers are withdrawn as soon as its member has left the member
+//! list. Every host then needs them in its list, together with all that any other list has. A
+//! number that a configured node still presents is never required, whatever a list says, because
+//! that could cost the quorum. Such a node gets new certificates first.
+
+use std::collections::BTreeSet;
+
+use formats::pki::{
+    revocation::{OPTIONS, fits, list_path, parse},
+    role::Role,
+    serial::Serial,
+};
+
+use crate::{
+    etcd_cluster::state::{cluster::ClusterState, safety::may_disrupt},
+    name::NodeKey,
+    observation::holdings::{Holders, Holding},
+};
+
+/// The certificates of a node, if it has all three.
+fn current(state: &ClusterState<'_>, key: &NodeKey) -> Option<Vec<Holding>> {
+    let certificates = &state.host(key)?.certificates;
+    let of_role = |role: Role| {
+        let path = state.desired.certificate_stem(key, role.as_str()) + ".crt";
+        Holding::of(key, certificates.get(&path)?)
+    };
+    Role::ALL.into_iter().map(of_role).collect()
+}
+
+fn holders<'a>(state: &ClusterState<'a>) -> Holders<'a> {
+    state.nodes().map(|key| (key, current(state, key))).collect()
+}
+
+/// Whether a node has had a key that is no longer on its host.
+pub(crate) fn has_lost_key(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+    let present = state.host(key).into_iter().flat_map(|host| host.certificates.values());
+    let present: Vec<Holding> = present.filter_map(|fact| Holding::of(key, fact)).collect();
+    let mut earlier = state.holdings().iter().filter(|holding| holding.node == *key);
+    earlier.any(|earlier| present.iter().all(|present| present.key != earlier.key))
+}
+
+/// The numbers of former members, and of keys that a member no longer has.
+fn withdrawn(state: &ClusterState<'_>) -> BTreeSet<Serial> {
+    let have_all_left = state.members().is_some()
+        && state.listed_former().is_empty()
+        && state.unknown_members().is_empty();
+    if !have_all_left {
+        return BTreeSet::new();
+    }
+    state.holdings().withdrawn(&holders(state), |current, earlier| current.key == earlier.key)
+}
+
+/// Whether the lists have no room for the numbers that were withdrawn.
+pub(crate) fn is_list_full(state: &ClusterState<'_>) -> bool {
+    state.desired.checks_revocation && !fits(&(&state.revoked() | &withdrawn(state)))
+}
+
+/// The numbers that the list of every host must have.
+pub fn required(state: &ClusterState<'_>) -> BTreeSet<Serial> {
+    let mut required = state.revoked();
+    if !is_list_full(state) {
+        required.extend(withdrawn(state));
+    }
+    let mut holders = holders(state);
+    for (former, _) in state.listed_former() {
+        holders.insert(&former.key, None);
+    }
+    let hosts = state.nodes().filter_map(|key| state.host(key));
+    for fact in hosts.flat_map(|host| host.certificates.values()) {
+        required.retain(|serial| Some(*serial) != fact.serial);
+        required.retain(|serial| !fact.issuer_serials.contains(serial));
+    }
+    &required - &state.holdings().in_use(&holders)
+}
+
+/// Whether the host of a node has a list, which lacks a required number.
+pub(crate) fn is_behind(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+    let list = state.host(key).and_then(|host| host.files.get(&list_path(&state.desired.name)));
+    let listed = list.and_then(|file| file.content.as_deref()).map(parse);
+    state.desired.checks_revocation
+        && listed.is_some_and(|listed| !listed.is_superset(&required(state)))
+}
+
+/// Whether the running member of a node was started before its configuration named the CRL.
+pub(crate) fn awaits_restart(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+    let Some((host, unit)) = state.host(key).zip(state.unit(key)) else { return false };
+    let has_options = state
+        .configuration(key)
+        .is_some_and(|file| OPTIONS.iter().all(|option| file.get(option).is_some()));
+    let file = host.files.get(&state.desired.configuration_path(key));
+    let has_started_since = file.is_some_and(|file| file.modified_ms < unit.active_since_ms);
+    let is_recorded = state.manifest(key).is_some_and(|manifest| manifest.checks_revocation);
+    state.desired.checks_revocation
+        && unit.is_up()
+        && state.origin(key).is_none()
+        && !(has_options && (is_recorded || has_started_since))
+}
+
+/// Why members are not restarted only to make them check for revoked certificates.
+pub(crate) fn deferral(state: &ClusterState<'_>) -> Option<&'static str> {
+    let desired = state.desired;
+    // From etcd 3.6 on, Patroni before 4.1.1 does not log in again after its member has restarted.
+    let may_demote_patroni =
+        desired.admin_user.is_some() && desired.access().serves_http && desired.version.minor >= 6;
+    let is_safe = |key| state.is_healthy(key) && may_disrupt(state, key).is_ok();
+    match desired.change.restarts_for_revocation {
+        Some(false) => Some("the plan has not announced it"),
+        None if may_demote_patroni => Some("it could demote a Patroni before 4.1.1"),
+        None if desired.nodes.len() < 3 => Some("it would interrupt the cluster"),
+        None if !state.nodes().all(is_safe) => Some("not all members are healthy"),
+        Some(true) | None => None,
+    }
+}
+
+/// Whether a member accepts revoked certificates, and no apply restarts it for that.
+pub(crate) fn is_deferred(state: &ClusterState<'_>) -> bool {
+    state.is_bootstrapped()
+        && state.nodes().any(|key| awaits_restart(state, key))
+        && deferral(state).is_some()
+}

@@ -1,0 +1,84 @@
+//! Ends the access of the client certificates that an update or a destroy withdraws.
+
+use host::proto::RenewEndpointUse;
+use model::Diagnostics;
+use planner::{
+    etcd_client_certificate::{Config, Desired, withdrawal},
+    observation::observed::Observed,
+};
+use tf_plugin::provider::Change;
+
+use super::{EtcdClientCertificate, work::consumer};
+use crate::{
+    on_hosts::{Target, remove_from_hosts},
+    pki::{renew_endpoint, revocation},
+};
+
+/// Revokes what the update has withdrawn, and drops that from `observed`.
+pub(super) async fn after_update(
+    target: &Target<Desired>,
+    change: &Change<Config>,
+    before: &Observed,
+    observed: &mut Observed,
+) -> Diagnostics {
+    let Change { prior, planned, .. } = change;
+    let desired = &target.desired;
+    let mut diagnostics = Diagnostics::new();
+    let before = before.clone().with_certificates_of(&Observed::stored(&change.private));
+    let is_needed = needs_renew_endpoint(desired, observed);
+    if is_needed
+        || needs_renew_endpoint(desired, &before)
+        || prior.renew_trigger != planned.renew_trigger
+    {
+        diagnostics.extend(report(target, is_needed).await);
+    }
+    let serials = withdrawal::withdrawn(desired, observed);
+    if serials.is_empty() {
+        return diagnostics;
+    }
+    // The previous certificates are valid only for the previous cluster, which may be gone.
+    let has_other_cluster =
+        prior.cluster.or_default().client_name != planned.cluster.or_default().client_name;
+    let cluster = if has_other_cluster { &prior.cluster } else { &planned.cluster };
+    let context = target.hosts.context();
+    let revoked = revocation::revoke(context, cluster, serials.clone(), has_other_cluster).await;
+    if revoked.is_ok() {
+        observed.holdings.retain(|holding| !serials.contains(&holding.serial));
+    }
+    diagnostics.extend(revoked.unwrap_or_else(|errors| errors));
+    diagnostics
+}
+
+/// Revokes first, because a compromised host may no longer be reachable.
+pub(super) async fn remove(
+    target: &Target<Desired>,
+    state: &Config,
+    known: &Observed,
+) -> Result<Diagnostics, Diagnostics> {
+    let desired = &target.desired;
+    let mut warnings = Diagnostics::new();
+    if desired.revokes() {
+        let (context, serials) = (target.hosts.context(), withdrawal::all(desired, known));
+        let is_disposable = known.is_cluster_disposable;
+        warnings = revocation::revoke(context, &state.cluster, serials, is_disposable).await?;
+    }
+    let removal = remove_from_hosts::<EtcdClientCertificate>(target, state, warnings).await;
+    let mut warnings = removal.map_err(|mut failure| {
+        failure.0.extend(desired.revokes().then(revocation::warn_already_revoked));
+        failure
+    })?;
+    if needs_renew_endpoint(desired, known) {
+        warnings.extend(report(target, false).await);
+    }
+    Ok(warnings)
+}
+
+fn needs_renew_endpoint(desired: &Desired, observed: &Observed) -> bool {
+    desired.has_timers && observed.needs_renew_endpoint(desired.nodes.keys())
+}
+
+async fn report(target: &Target<Desired>, is_needed: bool) -> Diagnostics {
+    let Target { ca, desired, .. } = target;
+    let report = RenewEndpointUse { client: desired.name.to_string(), is_needed };
+    renew_endpoint::report(ca, &desired.issuer, consumer(desired), report).await
+}
