@@ -193,7 +193,8 @@ mod tests {
                 fs::read_to_string(release.join("etcd-demo-revoked-serials")).expect("a list");
             let crl = fs::read(release.join("etcd-demo.crl.copy")).expect("a CRL");
             let serials = revocation::parse(&list);
-            assert_eq!(serials.len(), 2, "{}", release.display());
+            let lines = list.lines().filter(|line| !line.starts_with('#')).count();
+            assert!(lines >= 2 && serials.len() == lines, "{}", release.display());
             assert_eq!(revoked(&crl), Some(serials), "{}", release.display());
         }
     }

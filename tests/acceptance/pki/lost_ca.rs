@@ -22,7 +22,7 @@ use tests::{
 
 use crate::{
     backups::Age,
-    pki::renewal::{expire, forced},
+    pki::renewal::{expire, renew_under_same_number},
 };
 
 const GUIDE: &str = "docs/guides/when-hosts-die.md";
@@ -173,9 +173,10 @@ resource "etcd_backup_schedule" "ca" {{
     let cluster = format!(
         r#"
 resource "etcd_cluster" "late" {{
-  name   = "late"
-  issuer = etcd_step_ca.main.issuer
-  nodes  = {{ {} }}
+  name                 = "late"
+  issuer               = etcd_step_ca.main.issuer
+  nodes                = {{ {} }}
+  certificate_lifetime = "1h"
 }}
 "#,
         node("2", second)
@@ -210,7 +211,7 @@ resource "etcd_cluster" "late" {{
     let register = second.root_text(&["cat", "/etc/step-ca/consumers.json"])?;
     let register: serde_json::Value = serde_json::from_str(&register)?;
     assert_eq!(register["consumers"]["late"], site.state("etcd_cluster.late")?["id"]);
-    second.root_text(&["sh", "-ec", &forced("step-renew-late-peer")])?;
+    renew_under_same_number(second, "step-renew-late-peer", "/etc/etcd/ssl/etcd-late-2-peer.crt")?;
     site.down()
 }
 

@@ -52,6 +52,22 @@ pub(crate) fn forced(service: &str) -> String {
     format!("$(sed -n 's/^ExecStart=//p' /etc/systemd/system/{service}.service) --force")
 }
 
+/// Forces a renewal, and checks that it keeps the serial number and the lifetime.
+pub(crate) fn renew_under_same_number(host: &Host, service: &str, certificate: &str) -> Outcome {
+    let inspect = || -> Result<serde_json::Value, Box<dyn Error>> {
+        let argv = ["/opt/bin/step", "certificate", "inspect", "--format", "json", certificate];
+        Ok(serde_json::from_str(&host.root_text(&argv)?)?)
+    };
+    let before = inspect()?;
+    host.root_text(&["sh", "-ec", &forced(service)])?;
+    let after = inspect()?;
+    assert_ne!(after["fingerprint_sha256"], before["fingerprint_sha256"]);
+    for field in ["/serial_number", "/validity/length"] {
+        assert_eq!(after.pointer(field).ok_or(field)?, before.pointer(field).ok_or(field)?);
+    }
+    Ok(())
+}
+
 /// The start time and PID of a member, which change on restart.
 fn process(member: &Member<'_>) -> Result<String, Box<dyn Error>> {
     let unit = format!("etcd-demo-{}", member.key);

@@ -10,6 +10,8 @@ use lab::{Host, HostSpec, Release};
 use property::assert_error;
 use tests::{Outcome, Site, cluster::until};
 
+use crate::pki::renewal::renew_under_same_number;
+
 const CA: &str = "etcd_step_ca.main";
 
 /// A CA on the hosts with these numbers, of which `active` signs, and a cluster on the third host.
@@ -29,11 +31,12 @@ resource "etcd_step_ca" "main" {{
   delete_data         = true
 }}
 resource "etcd_cluster" "demo" {{
-  name                = "demo"
-  issuer              = etcd_step_ca.main.issuer
-  nodes               = {{ {} }}
-  deletion_protection = false
-  delete_data         = true
+  name                 = "demo"
+  issuer               = etcd_step_ca.main.issuer
+  nodes                = {{ {} }}
+  certificate_lifetime = "1h"
+  deletion_protection  = false
+  delete_data          = true
 }}
 "#,
         site.head(),
@@ -43,20 +46,8 @@ resource "etcd_cluster" "demo" {{
 }
 
 /// Renews as the timer does when renewal is due.
-fn renew(host: &Host) -> Result<String, Box<dyn std::error::Error>> {
-    let stem = "/etc/etcd/ssl/etcd-demo-3-client";
-    let (certificate, key) = (format!("{stem}.crt"), format!("{stem}.key"));
-    Ok(host.root_text(&[
-        "/opt/etcd-node/current/etcd-node",
-        "renew",
-        "--force",
-        "--issuer",
-        "/etc/etcd/issuers/main.json",
-        "--certificate",
-        &certificate,
-        "--key",
-        &key,
-    ])?)
+fn renew(host: &Host) -> Outcome {
+    renew_under_same_number(host, "step-renew-demo-client", "/etc/etcd/ssl/etcd-demo-3-client.crt")
 }
 
 #[test]

@@ -38,7 +38,6 @@ resource "etcd_client_certificate" "NAME" {
   ca_file             = "/etc/NAME/ca.crt"
   certificate_file    = "/etc/NAME/client.crt"
   key_file            = "/etc/NAME/client.key"
-  revoke_on_destroy   = true
   forget_unreachable  = true
   deletion_protection = false
 }
@@ -141,7 +140,7 @@ fn recovers_offline(scene: &Scene, host: &Host, revision: i64) -> Outcome {
 }
 
 fn recovers(name: &str, keeps_state: bool) -> Outcome {
-    let mut scene = Scene::new(name, 3, "admin_user = \"root\"\ncertificate_revocation = true")?;
+    let mut scene = Scene::new(name, 3, "admin_user = \"root\"")?;
     let clients = set_up(&scene)?;
     let members = [1, 2, 3].map(|number| scene.site.member(number));
     for _ in 0..20 {

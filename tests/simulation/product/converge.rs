@@ -178,7 +178,7 @@ impl Run {
             );
         }
         self.check_effects(&plan);
-        self.check_access(&plan, matches!(outcome, Outcome::Applied));
+        self.check_access(&plan, matches!(outcome, Outcome::Applied), may_fail);
         Ok(outcome)
     }
 

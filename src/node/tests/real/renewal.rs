@@ -1,14 +1,19 @@
 //! Renewal keeps a certificate's names, and leaves the certificate unchanged if it fails.
 
+use std::time::Duration;
+
 use lab::Release;
 use serde_json::json;
 
 use crate::{
-    ca::{CLUSTER, CLUSTER_ID, KEY, OWNER, PORT, ROOT, UNIT, fact, request, start},
+    ca::{
+        CLUSTER, CLUSTER_ID, KEY, OWNER, PORT, ROOT, UNIT, ca_request, fact, install_binaries,
+        request, serve, start,
+    },
     harness::{HELPER, Harness, plain_file},
     proto::{
-        CertificateFact, CertificateQuery, File, InstallCertificateRequest, ObserveRequest,
-        Outcome, control_unit_request::Verb, item::Item as Desired,
+        CertificateFact, CertificateQuery, File, InitialiseCaRequest, InstallCertificateRequest,
+        ObserveRequest, Outcome, SignRequest, control_unit_request::Verb, item::Item as Desired,
     },
 };
 
@@ -53,6 +58,10 @@ fn names(fact: &CertificateFact) -> (&str, &[String], &[String]) {
 /// Has the CA sign a certificate, and installs it.
 async fn issue(harness: &mut Harness) {
     let request = request(harness).await;
+    issue_as(harness, request).await;
+}
+
+async fn issue_as(harness: &mut Harness, request: SignRequest) {
     let signed = harness.node.sign(request).await.expect("signed").into_inner();
     let request = InstallCertificateRequest {
         owner: CLUSTER.to_owned(),
@@ -151,5 +160,41 @@ async fn renews_with_the_same_key_and_names_at_any_reachable_url() {
     let error = force_renewal(&harness, 1, CA_UNAVAILABLE);
     assert!(error.contains("more hours"), "{error}");
     assert_eq!(certificate(&mut harness).await, third, "kept");
+    harness.down();
+}
+
+#[tokio::test]
+async fn renewals_keep_the_serial_number_and_outlast_two_lifetimes() {
+    const LIFETIME_S: u32 = 10;
+    let mut harness = Harness::up("serial", Release::Trixie).await;
+    install_binaries(&mut harness).await;
+    let short = InitialiseCaRequest { min_lifetime: "1s".to_owned(), ..ca_request(&harness) };
+    harness.node.initialise_ca(short).await.expect("created");
+    serve(&mut harness).await;
+    let ca = fact(&mut harness).await;
+    trust(&mut harness, &ca.root_fingerprint, &ca.root_pem).await;
+    let serial = "0123456789abcdef".to_owned();
+    let request = SignRequest {
+        serial: serial.clone(),
+        lifetime_seconds: LIFETIME_S,
+        ..request(&mut harness).await
+    };
+    issue_as(&mut harness, request).await;
+    let first = certificate(&mut harness).await;
+    let lifetime_ms = |fact: &CertificateFact| fact.not_after_ms - fact.not_before_ms;
+
+    let mut latest = first.clone();
+    while latest.not_after_ms < first.not_after_ms + i64::from(LIFETIME_S) * 2000 {
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        force_renewal(&harness, 0, "renewed");
+        latest = certificate(&mut harness).await;
+        assert_eq!((&latest.serial, names(&latest)), (&serial, names(&first)));
+        assert_eq!(lifetime_ms(&latest), lifetime_ms(&first));
+    }
+    // /renew would draw another number.
+    let url = format!("https://{}:{PORT}", harness.address());
+    let renew = ["/opt/bin/step", "ca", "renew", "--force", "--root", ROOT, "--ca-url", &url];
+    let refused = harness.host().root(&[&renew[..], &[PATH, KEY]].concat()).expect("step starts");
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("authorization"), "{refused:?}");
     harness.down();
 }

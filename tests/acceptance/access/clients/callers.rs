@@ -4,7 +4,10 @@
 use std::{error::Error, thread};
 
 use lab::{Host, HostSpec, Release};
+use property::assert_error;
 use tests::{Outcome, Site, page::code};
+
+use crate::pki::renewal::renew_under_same_number;
 
 const MODEL: &str = include_str!("../../../../docs/security.md");
 
@@ -21,10 +24,11 @@ const FORMER: &str = "--cert former.crt --key former.key";
 const LOGIN: &str = "--user dashboard:a-password";
 
 /// Rows of the table, with the credentials of such a caller.
-const CALLERS: [(&str, &str); 7] = [
+const CALLERS: [(&str, &str); 8] = [
     ("clients that a certificate identifies", "--cert own.crt --key own.key"),
-    ("revoked certificates", "--cert revoked.crt --key revoked.key"),
-    ("certificates of current and former members", FORMER),
+    ("withdrawn client certificates", "--cert revoked.crt --key revoked.key"),
+    ("certificates of members", "--cert member.crt --key member.key"),
+    ("certificates of removed members", FORMER),
     ("clients of the CA's other clusters", "--cert neighbour.crt --key neighbour.key"),
     (
         "members of the CA's other clusters",
@@ -111,17 +115,23 @@ fn every_caller_gets_the_access_that_the_security_model_states() -> Outcome {
          /etc/etcd/ssl/main-root_ca.crt roots.crt",
     )?;
     for end in ["crt", "key"] {
+        shell(first, &format!("cp /etc/etcd/ssl/etcd-demo-1-client.{end} member.{end}"))?;
         std::fs::copy(
             second.root_directory().join(format!("etc/etcd/ssl/etcd-demo-2-client.{end}")),
             first.root_directory().join(format!("root/former.{end}")),
         )?;
     }
-    // No host knows the serial number of a copy that was renewed before the removal.
-    shell(
-        first,
-        "step ca renew --force --ca-url https://127.0.0.1:9000 --root roots.crt former.crt \
-         former.key",
-    )?;
+    // No plan observes these renewals.
+    for stem in ["/root/former", "/root/revoked"] {
+        let renew = format!(
+            "/opt/etcd-node/current/etcd-node renew --force --issuer /etc/etcd/issuers/main.json \
+             --certificate {stem}.crt --key {stem}.key"
+        );
+        shell(first, &renew)?;
+    }
+    let other_number = "step ca renew --force --ca-url https://127.0.0.1:9000 --root roots.crt \
+                        former.crt former.key";
+    assert_error(shell(first, other_number), "authorization");
 
     for (column, mode) in MODES.into_iter().enumerate() {
         apply("reduced", mode)?;
@@ -140,9 +150,9 @@ fn every_caller_gets_the_access_that_the_security_model_states() -> Outcome {
     }
     assert_eq!(shell(second, "find /etc -name 'etcd-demo-2-*.key' -o -name 'step-renew-*'")?, "");
 
-    apply("reduced", MODES[0])?
-        .expect_output("Can act as root: certificates of current and former members.");
+    apply("reduced", MODES[0])?.expect_output("Can act as root: certificates of members.");
     apply("rotated", MODES[0])?;
+    renew_under_same_number(first, "step-renew-demo-peer", "/etc/etcd/ssl/etcd-demo-1-peer.crt")?;
     shell(
         first,
         "cp /etc/callers/own.* /etc/callers/nameless.* .; cp /etc/etcd/ssl/next-root_ca.crt \

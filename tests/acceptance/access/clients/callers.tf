@@ -23,11 +23,11 @@ resource "etcd_step_ca" "next" {
 }
 
 resource "etcd_cluster" "demo" {
-  name                   = "demo"
-  issuer                 = concat(etcd_step_ca.next[*].issuer, [etcd_step_ca.main.issuer])[0]
-  nodes                  = { for index, host in local.hosts : index + 1 => { host = host } if index == 0 || local.stage == "whole" }
-  admin_user             = "root"
-  certificate_revocation = true
+  name                 = "demo"
+  issuer               = concat(etcd_step_ca.next[*].issuer, [etcd_step_ca.main.issuer])[0]
+  nodes                = { for index, host in local.hosts : index + 1 => { host = host } if index == 0 || local.stage == "whole" }
+  admin_user           = "root"
+  certificate_lifetime = "1h"
   # MODE
 }
 
@@ -46,15 +46,14 @@ resource "etcd_cluster" "other" {
 }
 
 resource "etcd_client_certificate" "caller" {
-  for_each          = toset(concat(["own", "nameless"], local.stage == "whole" ? ["neighbour", "revoked"] : []))
-  name              = each.key
-  cluster           = each.key == "neighbour" ? etcd_cluster.other.cluster : etcd_cluster.demo.cluster
-  nodes             = local.first
-  common_name       = each.key == "nameless" ? "" : "app"
-  revoke_on_destroy = each.key == "revoked"
-  ca_file           = "/etc/callers/${each.key}-ca.crt"
-  certificate_file  = "/etc/callers/${each.key}.crt"
-  key_file          = "/etc/callers/${each.key}.key"
+  for_each         = toset(concat(["own", "nameless"], local.stage == "whole" ? ["neighbour", "revoked"] : []))
+  name             = each.key
+  cluster          = each.key == "neighbour" ? etcd_cluster.other.cluster : etcd_cluster.demo.cluster
+  nodes            = local.first
+  common_name      = each.key == "nameless" ? "" : "app"
+  ca_file          = "/etc/callers/${each.key}-ca.crt"
+  certificate_file = "/etc/callers/${each.key}.crt"
+  key_file         = "/etc/callers/${each.key}.key"
 
   deletion_protection = false
 }

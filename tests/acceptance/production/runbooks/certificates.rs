@@ -73,7 +73,7 @@ mod soak {
     use property::assert_error;
 
     use super::*;
-    use crate::production::runbooks::operator::{CA, CLUSTER};
+    use crate::production::runbooks::operator::CA;
 
     #[test]
     fn a_reissue_skips_an_unreachable_host() -> Outcome {
@@ -141,15 +141,8 @@ mod soak {
     fn a_signed_certificate_works_until_it_is_revoked() -> Outcome {
         let (operator, section) =
             (Operator::start("revoke", 0)?, (CERTIFICATES, "### Sign a request"));
-        let setting = |name| operator.inline((CERTIFICATES, "## Revoke client certificates"), name);
-        operator.add(CLUSTER, &setting("certificate_revocation =")?)?;
-        operator.apply()?;
         operator.follow(&operator.blocks(section, "shell")?[0])?.expect_ok();
-        let revocable = format!("\n{}\n}}", setting("revoke_on_destroy =")?);
-        operator.site().write(
-            "pod.tf",
-            &operator.blocks(section, "terraform")?[0].replace("\n}", &revocable),
-        )?;
+        operator.site().write("pod.tf", &operator.blocks(section, "terraform")?[0])?;
         operator.apply()?;
         let pair = operator.attribute("etcd_signed_certificate.app", "certificate")?
             + &operator.follow("cat app.key")?.text;

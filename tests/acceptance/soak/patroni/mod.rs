@@ -15,7 +15,7 @@ pub(super) const PACKAGES: [&str; 3] = ["patroni", "python3-etcd", "postgresql"]
 
 /// The guide's addresses, replaced by those of the lab. `databases` stand for its first and second
 /// database host.
-fn localize(text: &str, site: &Site, databases: &[Host]) -> String {
+pub(super) fn localize(text: &str, site: &Site, databases: &[Host]) -> String {
     let members = site.hosts().iter().zip(["10.0.1.10", "10.0.1.11", "10.0.1.12"]);
     let hosts = members.chain(databases.iter().zip(["10.0.1.21", "10.0.1.22"]));
     hosts.fold(text.to_owned(), |text, (host, address)| {
@@ -39,7 +39,7 @@ fn journal(host: &Host) -> String {
 
 /// The leader key with its lease and creation revision, and the start time of the primary. A
 /// demotion changes them.
-fn leadership(site: &Site, primary: &Host) -> Result<(Json, String), Box<dyn Error>> {
+pub(super) fn leadership(site: &Site, primary: &Host) -> Result<(Json, String), Box<dyn Error>> {
     let response = site.member(3).etcdctl(&["get", "/service/main/leader", "-w", "json"])?;
     let response: Json = serde_json::from_str(&response)?;
     let started = sql(primary, "select pg_postmaster_start_time(), pg_is_in_recovery()")?;
@@ -48,7 +48,12 @@ fn leadership(site: &Site, primary: &Host) -> Result<(Json, String), Box<dyn Err
 }
 
 /// Waits until the primary has written its position to etcd again, and the replica has its write.
-fn expect_progress(site: &Site, primary: &Host, replica: &Host, change: &str) -> Outcome {
+pub(super) fn expect_progress(
+    site: &Site,
+    primary: &Host,
+    replica: &Host,
+    change: &str,
+) -> Outcome {
     let status = || site.member(3).etcdctl(&["get", "/service/main/status"]);
     let before = status()?;
     sql(primary, &format!("create table {change} ()"))?;
@@ -186,6 +191,37 @@ fn patroni_with_rbac_keeps_its_leader_from_3_5_to_3_7() -> Outcome {
     assert_eq!(leadership(&site, primary)?, elected, "{}", journal(primary));
     assert!(site.member(1).etcdctl(&["endpoint", "status"])?.contains("3.7.3"));
     site.expect_no_change()?;
+    site.down()
+}
+
+#[test]
+fn patroni_keeps_its_leader_while_another_clients_access_is_withdrawn() -> Outcome {
+    let site = with_rbac("patroni-withdrawal", "3.7.3")?;
+    let (primary, replica) = (&site.hosts()[3], &site.hosts()[4]);
+    let elected = leadership(&site, primary)?;
+    let resources = fs::read_to_string(site.directory().join("patroni.tf"))?;
+    let user = "user \"other\" { roles = [\"root\"] }\n  user \"patroni\"";
+    let with_user = resources.replace("user \"patroni\"", user);
+    assert_ne!(with_user, resources);
+    let certificate = r#"
+resource "etcd_client_certificate" "other" {
+  name                = "other"
+  cluster             = etcd_cluster.demo.cluster
+  nodes               = local.nodes
+  common_name         = "other"
+  certificate_file    = "/etc/other/client.crt"
+  key_file            = "/etc/other/client.key"
+  ca_file             = "/etc/other/ca.crt"
+  deletion_protection = false
+}"#;
+    site.write("patroni.tf", &(with_user + certificate))?;
+    site.apply()?.expect_ok();
+    site.write("patroni.tf", &resources)?;
+    let withdrawn = site.apply()?;
+    withdrawn.expect_ok();
+    withdrawn.expect_output("close the client connections");
+    expect_progress(&site, primary, replica, "withdrawn")?;
+    assert_eq!(leadership(&site, primary)?, elected, "{}", journal(primary));
     site.down()
 }
 

@@ -5,7 +5,7 @@ use std::error::Error;
 use lab::{Home, HostSpec, Release, release::Earlier};
 use tests::{Outcome, Site};
 
-use super::{Scene, running, with_backups};
+use super::{Scene, with_backups};
 
 const OVERRIDE: &str = r#"
 resource "etcd_cluster" "demo" {
@@ -42,17 +42,17 @@ fn check(old: &str, new: &str) -> Outcome {
     scene.create(&case, &earlier)?;
     set(old)?;
     scene.apply()?;
-    let before = (running(&site, &case)?, configurations(&site)?);
+    let before = configurations(&site)?;
 
     set(new)?;
     scene.upgrade_provider(&case)?;
-    assert_eq!((running(&site, &case)?, configurations(&site)?), before);
+    assert_eq!(configurations(&site)?, before);
     drop(scene);
     site.down()
 }
 
-/// The configuration file of each member, which decides whom it admits.
+/// The configuration file of each member, which decides whom it admits, without the CRL.
 fn configurations(site: &Site) -> Result<Vec<String>, Box<dyn Error>> {
-    let script = "cat /etc/etcd/etcd-demo-?-conf.yaml";
+    let script = "grep -v -e TLSInfo -e CRLFile /etc/etcd/etcd-demo-?-conf.yaml";
     site.hosts()[..3].iter().map(|host| Ok(host.root_text(&["sh", "-ec", script])?)).collect()
 }

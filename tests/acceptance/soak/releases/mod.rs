@@ -5,12 +5,13 @@
 mod admission;
 mod options;
 mod recoveries;
+mod revocation;
 
-use std::{error::Error, fs, path::Path, process::Command};
+use std::{collections::BTreeSet, error::Error, fs, path::Path, process::Command};
 
 use lab::{
-    Family, Home, HostSpec, Release, bucket::Bucket, platform::Architecture, release::Earlier,
-    repository,
+    Family, Home, Host, HostSpec, Release, bucket::Bucket, platform::Architecture,
+    release::Earlier, repository,
 };
 use serde_json::Value as Json;
 use tests::{Outcome, Run, Site, cluster::while_writing, newcomer::Newcomer, page::code};
@@ -25,21 +26,22 @@ const TMPFILES: &str = "install the tmpfiles.d rule on ";
 /// The repair that every release before 0.6.0 needs.
 const TIMER_HELPER: &str = "update etcd-node for the timers on ";
 
-/// The steps that install the compaction timer, which no earlier release has.
-const COMPACTION_TIMER: [&str; 2] =
-    ["write configuration and units on ", "enable the unit and timers on "];
-
-/// The guide's "From a build before 0.1.0".
-const PRE_RELEASE: [&str; 7] = [
-    TMPFILES,
+/// The steps that install the compaction timer and revocation, which every release needs.
+const UPGRADE: [&str; 9] = [
     "prepare the host of ",
     "write configuration and units on ",
+    "enable the unit and timers on ",
     "create or update the CA's keys and configuration on ",
-    "write the systemd unit on ",
-    RESTART_CA,
+    "restart step-ca on ",
     "wait until step-ca on ",
+    "issue ",
+    RESTART_MEMBERS,
+    "reload ",
 ];
-const RESTART_CA: &str = "restart step-ca on ";
+const RESTART_MEMBERS: &str = " one at a time (the leader last); the cluster keeps serving";
+
+/// The guide's "From a build before 0.1.0".
+const PRE_RELEASE: [&str; 2] = [TMPFILES, "write the systemd unit on "];
 
 /// A second CA and cluster, on the fourth host. `HOSTS` and `MORE` stand for the variables of a
 /// release.
@@ -158,11 +160,10 @@ fn check_upgrade(case: &Case) -> Outcome {
     if case.has_backups {
         scene.add_backups_and_client(&earlier.sources)?;
     }
-    let before = running(&site, case)?;
-
     scene.upgrade_provider(case)?;
+    let upgraded = starts(&site)?;
     scene.follow("tofu plan -detailed-exitcode && tofu apply")?;
-    assert_eq!(running(&site, case)?, before);
+    assert_eq!(starts(&site)?, upgraded);
 
     if !case.has_backups {
         scene.add_backups_and_client(&repository::root())?;
@@ -176,21 +177,27 @@ fn check_upgrade(case: &Case) -> Outcome {
     site.down()
 }
 
-/// The processes that must not be restarted, and the active timers, for each host.
-fn running(site: &Site, case: &Case) -> Result<Vec<String>, Box<dyn Error>> {
-    let ca = if case.repairs.contains(&RESTART_CA) { "" } else { "step-ca" };
+/// How often each member has been started.
+fn starts(site: &Site) -> Result<Vec<usize>, Box<dyn Error>> {
     let members = ["demo-1", "demo-2", "demo-3", "events-1"];
-    let mut observed = Vec::new();
-    for (host, member) in site.hosts().iter().zip(members) {
-        let script = format!(
-            "systemctl is-active etcd-{member}
-             systemctl show -p Id -p MainPID -p NRestarts etcd-{member} {ca}
-             systemctl list-units --plain --no-legend --state=active 'etcd-*.timer' 'step-*.timer' \
-             | cut -d' ' -f1"
-        );
-        observed.push(host.root_text(&["sh", "-ec", &script])?);
+    let count = |(host, member): (&Host, &str)| {
+        let script =
+            format!("systemctl is-active etcd-{member}; journalctl -o cat -u etcd-{member}");
+        Ok(host.root_text(&["sh", "-ec", &script])?.matches("\nStarting etcd-").count())
+    };
+    site.hosts().iter().zip(members).map(count).collect()
+}
+
+/// The active timers, each with the number of its host.
+fn timers(site: &Site) -> Result<BTreeSet<(usize, String)>, Box<dyn Error>> {
+    let script = "systemctl list-units --plain --no-legend --state=active 'etcd-*.timer' \
+                  'step-*.timer' | cut -d' ' -f1";
+    let mut timers = BTreeSet::new();
+    for (index, host) in site.hosts().iter().enumerate() {
+        let names = host.root_text(&["sh", "-ec", script])?;
+        timers.extend(names.lines().map(|name| (index + 1, name.to_owned())));
     }
-    Ok(observed)
+    Ok(timers)
 }
 
 /// A user with a bucket and a backup key.
@@ -302,8 +309,10 @@ impl<'a> Scene<'a> {
         Ok(fs::write(path, calls)?)
     }
 
-    /// Follows the guide, and applies the repairs.
+    /// Follows the guide, and applies the repairs. Members restart only as the plan announces.
     fn upgrade_provider(&self, case: &Case) -> Outcome {
+        let (mut expected_starts, active) = (starts(self.site)?, timers(self.site)?);
+        assert!(!expected_starts.contains(&0));
         self.user.install()?;
         self.upgrade_modules()?;
         let upgraded = self.follow(&code(GUIDE, "## Install the release", "shell")?[0])?;
@@ -313,20 +322,27 @@ impl<'a> Scene<'a> {
             upgraded.expect_output(step.trim_end());
         }
         let files = || {
-            // Installing the timers adds the helper's two lines to units that lack them.
-            let sums = "grep -v -e record-start -e 'etcd-node stop' /etc/etcd-node/secrets/* \
-                        /etc/systemd/system/etcd-*.* 2>&1 | sha256sum";
+            // Installing the timers adds the helper's lines to units that lack them.
+            let sums = "grep -v -e record-start -e restore-crl -e 'etcd-node stop' \
+                        /etc/etcd-node/secrets/* /etc/systemd/system/etcd-*.* 2>&1 | sha256sum";
             let hosts = self.site.hosts().iter();
             hosts.map(|host| host.root_text(&["sh", "-c", sums])).collect::<Result<Vec<_>, _>>()
         };
         let before = files()?;
-        let repairs = [case.repairs, &COMPACTION_TIMER, &[TIMER_HELPER]].concat();
+        let repairs = [case.repairs, &UPGRADE, &[TIMER_HELPER]].concat();
         // The modules of v0 passed other values for three settings. The guide lists this update.
         self.apply_only(|change| {
             let stores_compression = change["after"]["compression"] == "none";
-            is_repair(change, &repairs)
-                || ((case.name == "v0" || stores_compression) && stores_settings(change))
+            // The CA's handle says that renewals keep their serial numbers.
+            let has_new_handle = change["after"]["cluster"] != change["before"]["cluster"];
+            let may_store = case.name == "v0" || stores_compression || has_new_handle;
+            is_repair(change, &repairs) || (may_store && stores_settings(change))
         })?;
+        if upgraded.text.contains(RESTART_MEMBERS) {
+            expected_starts[..3].iter_mut().for_each(|starts| *starts += 1);
+        }
+        assert_eq!(starts(self.site)?, expected_starts);
+        assert!(timers(self.site)?.is_superset(&active));
         for host in self.site.hosts() {
             let timers = ["systemctl", "list-units", "--state=active", "compact-etcd-*.timer"];
             assert!(host.root_text(&timers)?.contains("compact-etcd-"));

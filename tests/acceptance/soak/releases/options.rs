@@ -5,7 +5,7 @@ use std::{error::Error, fs};
 use lab::{Home, HostSpec, Release, release::Earlier};
 use tests::{Outcome, Site};
 
-use super::{Scene, running, with_backups};
+use super::{Scene, with_backups};
 use crate::backups::{TAKE, found, guide};
 
 /// Overrides the quickstart. `MORE` stands for further lines of the cluster.
@@ -96,11 +96,10 @@ fn access_and_deltas_of_0_3_0_survive_the_upgrade_and_a_restore() -> Outcome {
     save_in_delta(&site, "green")?;
     assert_eq!(admitted(&scene)?, ["app", "late"]);
     let snapshots = || found(&scene.bucket.path("etcd/demo"), ".db.age");
-    let (before, taken) = (running(&site, &case)?, snapshots());
+    let taken = snapshots();
     assert!(!taken.is_empty());
 
     scene.upgrade_provider(&case)?;
-    assert_eq!(running(&site, &case)?, before);
     // This build revokes what the release issued, and the release's helper continues the chain.
     clients("")?;
     scene.apply()?;

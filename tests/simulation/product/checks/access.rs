@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use formats::pki::{revocation, role::Role, serial::Serial};
+use formats::pki::{revocation::OPTIONS, role::Role, serial::Serial};
 
 use super::Check;
 use crate::{
@@ -34,7 +34,13 @@ impl User {
 }
 
 impl Run {
-    pub(in crate::product) fn check_access(&mut self, plan: &Plan, has_succeeded: bool) {
+    /// `had_outage` is whether a fault may have kept the apply from a member.
+    pub(in crate::product) fn check_access(
+        &mut self,
+        plan: &Plan,
+        has_succeeded: bool,
+        had_outage: bool,
+    ) {
         let (world, user) = self.parts();
         // A state cannot revoke what it has never seen.
         let id_of = |address: &str| Some(plan.refreshed.get(address)?.values.get("id").clone());
@@ -74,13 +80,20 @@ impl Run {
             findings.push(format!("the user {name} has gained access"));
         }
         // A member that cannot be reached is named in the warnings of the revocation.
-        let members = world.voting().into_iter().filter(|key| world.hosts[key].answers());
-        let lists = members.map(|key| {
-            world.hosts[&key].files.get(names::REVOKED).map(|file| revocation::parse(&file.content))
-        });
-        let revoked: BTreeSet<Serial> = lists.flatten().flatten().collect();
+        let mut members = world.voting();
+        members.retain(|key| world.hosts[key].answers());
+        let revoked: BTreeSet<Serial> =
+            members.iter().flat_map(|key| world.hosts[key].revoked()).collect();
         if !revoked.is_superset(&user.revoked) {
             findings.push("a withdrawn certificate is accepted".to_owned());
+        }
+        for key in members.iter().filter(|_| has_succeeded && !had_outage) {
+            let reads_crl = world.process(key).is_some_and(|process| {
+                OPTIONS.iter().all(|option| process.options.contains_key(*option))
+            });
+            if !reads_crl || !world.hosts[key].revoked().is_superset(&user.revoked) {
+                findings.push(format!("member {key} accepts a withdrawn certificate"));
+            }
         }
         if has_succeeded && !revoked.is_disjoint(&user.held) {
             findings.push("a current certificate is rejected".to_owned());
