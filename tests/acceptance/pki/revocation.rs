@@ -82,20 +82,21 @@ fn credentials(stem: &str) -> String {
     format!("--cacert /root/root.crt --cert {stem}.crt --key {stem}.key")
 }
 
-fn serves_http(site: &Site, member: usize, port: u16, stem: &str) -> bool {
+/// Whether a member's port serves HTTP to the certificate `<stem>.crt` on the host `from`.
+fn serves_http(site: &Site, from: &Host, member: usize, port: u16, stem: &str) -> bool {
     let url = format!("https://{}:{port}/version", site.hosts()[member - 1].address());
-    let command = format!("curl -fsS --max-time 10 {} {url}", credentials(stem));
-    shell(&site.hosts()[0], &command).is_ok()
+    shell(from, &format!("curl -fsS --http1.1 --max-time 10 {} {url}", credentials(stem))).is_ok()
 }
 
 /// Whether a member serves gRPC and HTTP to the certificate `<stem>.crt` on the first host.
 fn accepts(site: &Site, member: usize, stem: &str) -> [bool; 2] {
+    let first = &site.hosts()[0];
     let url = format!("https://{}:2379", site.hosts()[member - 1].address());
     let get = format!(
         "/opt/bin/etcdctl --endpoints {url} {} --command-timeout 2s get a",
         credentials(stem)
     );
-    [shell(&site.hosts()[0], &get).is_ok(), serves_http(site, member, 2379, stem)]
+    [shell(first, &get).is_ok(), serves_http(site, first, member, 2379, stem)]
 }
 
 /// Checks that a member rejects these certificates, and accepts another.
@@ -156,6 +157,18 @@ fn rename_a_client(site: &Site) -> Outcome {
     site.expect_no_change()
 }
 
+/// The resource disappears from its only host, as in a reinstallation.
+fn rebuild_the_host_of_a_client(site: &Site) -> Outcome {
+    steal(site, 1, CLIENT, "rebuilt")?;
+    let id = site.state("etcd_client_certificate.web")?["id"].take();
+    let leave = format!("/opt/etcd-node/current/etcd-node leave etcd_client_certificate/web {id}");
+    shell(&site.hosts()[0], &leave)?;
+    site.apply()?.expect_ok();
+    expect_revoked(site, 2, &["rebuilt"])?;
+    assert_eq!(accepts(site, 2, CLIENT), [true; 2]);
+    site.expect_no_change()
+}
+
 /// The third member misses the revocation.
 fn destroy_the_clients(site: &Site) -> Outcome {
     let third = &site.hosts()[2];
@@ -176,17 +189,21 @@ fn destroy_the_clients(site: &Site) -> Outcome {
 
 /// The third member catches up, and the new one starts with the list.
 fn replace_a_member(site: &Site, version: &str) -> Outcome {
-    for role in ["client", "peer"] {
-        steal(site, 2, &format!("/etc/etcd/ssl/etcd-demo-2-{role}"), role)?;
-        renew(&site.hosts()[0], role)?;
-    }
-    assert!(serves_http(site, 3, 2380, "peer"));
+    let [first, second, ..] = site.hosts() else { return Err("four hosts".into()) };
+    steal(site, 2, "/etc/etcd/ssl/etcd-demo-2-client", "client")?;
+    renew(first, "client")?;
+    // The peer port also checks the caller's address.
+    let keep = "cp /etc/etcd/ssl/etcd-demo-2-peer.* .; cp /etc/etcd/ssl/main-root_ca.crt root.crt";
+    shell(second, keep)?;
+    renew(second, "etcd-demo-2-peer")?;
+    let serves_former_peer = |member| serves_http(site, second, member, 2380, "etcd-demo-2-peer");
+    assert!(serves_former_peer(3));
     configure(site, &[1, 3, 4], version)?;
     site.apply()?.expect_ok();
     for member in [1, 3, 4] {
         expect_revoked(site, member, &["client", "destroyed", "off"])?;
-        assert!(serves_http(site, member, 2380, "/etc/etcd/ssl/etcd-demo-1-peer"));
-        assert!(!serves_http(site, member, 2380, "peer"), "{member}");
+        assert!(serves_http(site, first, member, 2380, "/etc/etcd/ssl/etcd-demo-1-peer"));
+        assert!(!serves_former_peer(member), "{member}");
     }
     Ok(())
 }
@@ -221,6 +238,7 @@ fn check(version: &str) -> Outcome {
 
     remove_a_client_that_is_off(&site)?;
     rename_a_client(&site)?;
+    rebuild_the_host_of_a_client(&site)?;
     destroy_the_clients(&site)?;
     replace_a_member(&site, version)?;
     damage_the_crl(&site)?;

@@ -17,7 +17,7 @@ pub struct ClusterHandle {
     /// The `admin_user` of this resource, unless `take_over` is set.
     #[tf(optional)]
     pub admin_user: Attr<String>,
-    /// `true` if this resource sets `certificate_revocation = true`, otherwise null.
+    /// The `certificate_revocation` of this resource.
     #[tf(optional)]
     pub certificate_revocation: Attr<bool>,
     /// `true` if the HTTP gateway is enabled, otherwise null.

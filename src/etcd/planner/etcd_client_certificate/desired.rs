@@ -223,7 +223,7 @@ fn check_sans(config: &Config, diagnostics: &mut Diagnostics) {
     }
 }
 
-/// Refuses a promise of revocation that the CA cannot keep.
+/// Refuses `revoke_on_destroy = true` where only a CA that keeps serial numbers could honour it.
 fn check_revocable(config: &Config, issuer: &Issuer, diagnostics: &mut Diagnostics) {
     if !config.revoke_on_destroy.is_true() || issuer.keeps_serials {
         return;

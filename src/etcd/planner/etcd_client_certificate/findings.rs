@@ -35,7 +35,10 @@ pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Ve
         let step = Step::Install { node: node.clone(), precedes_reload: reloaded.is_some() };
         found.push(Finding { cause, step });
     };
-    if !is_recorded(desired, host) || desired.issuer.has_moved(host) {
+    // Only a helper that knows credentials can renew the new certificate.
+    let needs_helper = desired.has_timers
+        && fact(desired, host).is_some_and(|fact| lacks_credential(desired, fact));
+    if !is_recorded(desired, host) || desired.issuer.has_moved(host) || needs_helper {
         install(Cause::Pending);
     }
     // The reload starts a path unit that is merely stopped.
@@ -126,6 +129,10 @@ fn fact<'a>(desired: &Desired, host: &'a HostFacts) -> Option<&'a CertificateFac
     (fact.present && fact.error.is_empty()).then_some(fact)
 }
 
+fn lacks_credential(desired: &Desired, fact: &CertificateFact) -> bool {
+    desired.issuer.keeps_serials && !fact.has_credential
+}
+
 /// Why the certificate must be reissued.
 fn certificate_cause(desired: &Desired, node: &NodeKey, host: &HostFacts) -> Option<Cause> {
     let path = &desired.certificate_file;
@@ -139,7 +146,7 @@ fn certificate_cause(desired: &Desired, node: &NodeKey, host: &HostFacts) -> Opt
     let is_outdated = split_sans(sans.cloned()) != (expected.dns_names, expected.ip_addresses)
         || fact.common_name != expected.common_name
         || has_other_lifetime(fact, desired.lifetime_s)
-        || (desired.issuer.keeps_serials && !fact.has_credential)
+        || lacks_credential(desired, fact)
         || (desired.has_stable_serials() && !has_own_serial)
         || desired.replaced.contains(&fact.fingerprint);
     let group = host.files.get(key).map(|file| &file.group);

@@ -76,6 +76,11 @@ impl OnHosts for Desired {
         }
     }
 
+    /// Only the state knows the certificates that rebuilt hosts have had.
+    fn may_disappear(&self, observed: &Observed) -> bool {
+        !self.revokes() || observed.holdings.is_empty()
+    }
+
     fn announce_creation(&self, (): &()) -> Vec<String> {
         let nodes = self.nodes.keys().map(|key| {
             let label = self.label(key);

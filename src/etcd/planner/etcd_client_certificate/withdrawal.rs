@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use formats::pki::serial::Serial;
-use model::{Diagnostics, Path};
+use model::{Diagnostic, Diagnostics, Path};
 
 use super::{checks::View, desired::Desired, findings::settled};
 use crate::{
@@ -54,11 +54,20 @@ pub(super) fn announce(view: &View, forecast: &mut Forecast) {
     let is_renamed = before.common_name != desired.common_name
         || before.cluster.client_name != desired.cluster.client_name;
     let has_lost_key = |key: &NodeKey| {
-        let fact =
-            view.known.host(key).map(|host| host.certificates.get(&desired.certificate_file));
-        fact.is_some_and(|fact| fact.is_none_or(|fact| !fact.key_matches))
-            && view.known.holdings.has_stable_serial(key)
+        let is_lost = view.known.host(key).is_some_and(|host| {
+            let fact = host.certificates.get(&desired.certificate_file);
+            let is_mismatch = fact.is_some_and(|fact| fact.serial.is_some() && !fact.key_matches);
+            is_mismatch || !host.files.contains_key(&desired.key_file)
+        });
+        is_lost && view.known.holdings.has_stable_serial(key)
     };
+    let is_on_remaining_host = |key: &NodeKey| {
+        let host = &before.nodes[key].host;
+        desired.nodes.values().any(|node| node.host == *host)
+    };
+    let may_be_in_memory = is_renamed
+        || desired.nodes.keys().any(has_lost_key)
+        || leaving.iter().any(is_on_remaining_host);
     let what = if is_renamed {
         "the previous certificates, once their hosts have the new ones".to_owned()
     } else if !leaving.is_empty() {
@@ -77,7 +86,7 @@ pub(super) fn announce(view: &View, forecast: &mut Forecast) {
         "revoke {what}, and close the client connections of cluster {}; other clients reconnect",
         before.cluster.name
     ));
-    if is_renamed && desired.reload_unit.is_none() {
+    if may_be_in_memory && desired.reload_unit.is_none() {
         forecast
             .diagnostics
             .warning(
@@ -111,23 +120,25 @@ fn warn_of_remaining_access<'a>(
         };
         !known.holdings.has_stable_serial(key) || known.holdings.iter().any(names_no_provisioner)
     };
-    let labels: Vec<String> = nodes.filter(is_renewable).map(|key| desired.label(key)).collect();
-    let mut diagnostics = Diagnostics::new();
-    if !labels.is_empty() {
-        diagnostics
-            .warning(
-                Path::NONE,
-                format!("A copy of client certificate {} may keep its access", desired.name),
-                format!(
-                    "The certificate of {} is from an external CA or an earlier release, and gets \
-                     a new serial number at each renewal. Only the numbers that a plan has \
-                     observed are revoked.",
-                    labels.join(", ")
-                ),
+    let describe = |key: &NodeKey| {
+        let label = desired.label(key);
+        if known.holdings.has_any(key) {
+            format!(
+                "The certificate of {label} is from an external CA or an earlier release, so only \
+                 the serial numbers that a plan has observed are revoked."
             )
-            .hint("If its key may be in other hands, rotate the CA.");
+        } else {
+            format!("No plan has observed the certificate of {label}, so it is not revoked.")
+        }
+    };
+    let sentences: Vec<String> = nodes.filter(is_renewable).map(describe).collect();
+    if sentences.is_empty() {
+        return Diagnostics::new();
     }
-    diagnostics
+    let summary = format!("A copy of client certificate {} may keep its access", desired.name);
+    Diagnostic::warning(summary, sentences.join(" "))
+        .with_hint("If its key may be in other hands, rotate the CA.")
+        .into()
 }
 
 #[cfg(test)]
@@ -136,7 +147,8 @@ mod tests {
     use crate::{
         etcd_client_certificate::fixture::{desired, host},
         fixture::key,
-        observation::facts::Fact,
+        lifecycle::on_hosts::OnHosts as _,
+        observation::facts::{Fact, HostFacts},
     };
 
     fn own(node: &str, number: u32) -> Serial {
@@ -205,6 +217,17 @@ mod tests {
         assert_eq!(withdrawn(&one, &observe(&one, &[None], &before)), [].into());
         let replaced = observe(&one, &[Some(own("1", 1))], &before);
         assert_eq!(withdrawn(&one, &replaced), shared.into_iter().collect());
+    }
+
+    #[test]
+    fn a_resource_whose_hosts_were_rebuilt_stays_until_it_has_revoked_their_certificates() {
+        let one = with_nodes(&["1"]);
+        let before = observe(&one, &[Some(own("1", 1))], &Observed::default());
+        let rebuilt = Observed::of([(key("1"), Fact::Known(HostFacts::default()))].into())
+            .with_last_known_machines(&before);
+        assert!(rebuilt.is_gone() && !one.may_disappear(&rebuilt));
+        assert_eq!(all(&one, &rebuilt), [own("1", 1)].into());
+        assert!(Desired { revoke_on_destroy: false.into(), ..one }.may_disappear(&rebuilt));
     }
 
     #[test]

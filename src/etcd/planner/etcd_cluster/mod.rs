@@ -130,7 +130,7 @@ pub use state::{
     },
     old_cluster::{OldPeer, may_have_old_members, old_peer},
     quota::NEARLY_FULL_PERCENT,
-    revocation::required as required_revocations,
+    revocation::{delivery, required as required_revocations},
 };
 pub(crate) use state::{
     lineage::relation, network::reachability::blocked_ports, split_brain::split_brain,

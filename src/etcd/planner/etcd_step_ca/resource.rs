@@ -42,8 +42,6 @@ impl OnHosts for Desired {
     const FAILS_OVER: bool = true;
     const MAY_LEAVE: bool = true;
     const LEAVES_LAST: bool = true;
-    // No member would trust the root of a recreated CA.
-    const MAY_DISAPPEAR: bool = false;
     type Answers = Answers;
 
     const DEPARTURE_NOTE: &'static str =
@@ -103,6 +101,11 @@ impl OnHosts for Desired {
             pinned_root: None,
             ..self.clone()
         }
+    }
+
+    /// No member would trust the root of a recreated CA.
+    fn may_disappear(&self, _observed: &Observed) -> bool {
+        false
     }
 
     fn announce_creation(&self, _: &Self::Answers) -> Vec<String> {

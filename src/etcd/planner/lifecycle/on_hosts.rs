@@ -44,8 +44,6 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     const DEPARTURE_NOTE: &'static str = "";
     /// Whether a node can be removed while its host is unreachable, without `forget_unreachable`.
     const LEAVES_DEAD_HOSTS: bool = true;
-    /// Whether a refresh removes it from the state once it has disappeared from all hosts.
-    const MAY_DISAPPEAR: bool = true;
     /// Whether creating it again would replace its data with nothing. While it is protected, it
     /// then stays in the state.
     const HOLDS_DATA: bool = false;
@@ -149,6 +147,11 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     /// A copy without the values that a creation generates.
     #[must_use]
     fn settings(&self) -> Self;
+
+    /// Whether a refresh removes it from the state once it has disappeared from all hosts.
+    fn may_disappear(&self, _observed: &Observed) -> bool {
+        true
+    }
 
     /// The announced steps of a creation, which depend on no host.
     fn announce_creation(&self, answers: &Self::Answers) -> Vec<String>;

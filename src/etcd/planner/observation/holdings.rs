@@ -111,6 +111,11 @@ impl Holdings {
         self.0.extend(own.filter_map(|fact| Holding::of(node, fact)));
     }
 
+    /// Whether any certificate of a node is known.
+    pub(crate) fn has_any(&self, node: &NodeKey) -> bool {
+        self.0.iter().any(|holding| holding.node == *node)
+    }
+
     /// Whether a node has had a certificate whose number the provider has chosen.
     pub(crate) fn has_stable_serial(&self, node: &NodeKey) -> bool {
         self.0.iter().any(|holding| holding.node == *node && !holding.serial.is_random())

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use formats::{
-    etcd::{configuration::Configuration, quorum::Quorum},
+    etcd::quorum::Quorum,
     pki::{
-        revocation::{OPTIONS, list_path, to_wire},
+        revocation::{list_path, to_wire},
         serial::Serial,
     },
 };
@@ -35,6 +35,8 @@ pub(crate) fn describe(others: &str) -> String {
 pub enum Delivery {
     /// The member rejects the certificate.
     Enforced,
+    /// The member may have been started before it was configured to check.
+    AwaitsRestart,
     /// The host has the serial number, but its member is not configured to check.
     Ignored,
     /// The host does not have this cluster.
@@ -44,13 +46,9 @@ pub enum Delivery {
 }
 
 impl Delivery {
-    /// The result on a host whose list was updated, and whose member has this configuration file.
-    pub fn recorded(configuration: &str) -> Self {
-        if Configuration::parse(configuration).get(OPTIONS[0]).is_some() {
-            Self::Enforced
-        } else {
-            Self::Ignored
-        }
+    /// Whether the host has the serial number.
+    pub fn is_stored(&self) -> bool {
+        matches!(self, Self::Enforced | Self::AwaitsRestart | Self::Ignored)
     }
 }
 
@@ -72,8 +70,7 @@ pub fn check_deliveries(
         _ => None,
     };
     let failed: Vec<String> = deliveries.iter().filter_map(reason).collect();
-    let enforced = hosts(&Delivery::Enforced);
-    let ignored = hosts(&Delivery::Ignored);
+    let ignored = [hosts(&Delivery::AwaitsRestart), hosts(&Delivery::Ignored)].concat();
     let absent = hosts(&Delivery::NoMember);
     let by_hand = format!(
         "Unless the cluster is destroyed, add these lines to {} on a current member's host, and \
@@ -88,17 +85,20 @@ pub fn check_deliveries(
                 ATTRIBUTE,
                 format!("Cluster {cluster} does not check for revoked certificates yet"),
                 format!(
-                    "The revocation is stored, but the members on {} still accept the certificate.",
+                    "The revocation is stored, but the members on {} may still accept the \
+                     certificate.",
                     ignored.join(", ")
                 ),
             )
             .hint(
-                "They reject it once they have been restarted with certificate_revocation enabled.",
+                "Remove certificate_revocation = false from the cluster if it is set. Otherwise \
+                 change its restart_trigger, and apply.",
             );
     }
     let no_member = absent.iter().map(|host| format!("{host}: no member"));
     let missed = failed.iter().cloned().chain(no_member).collect::<Vec<_>>().join("; ");
-    if Quorum::of(deliveries.len()).is_met_by(enforced.len() + ignored.len()) {
+    let stored = deliveries.values().filter(|delivery| delivery.is_stored()).count();
+    if Quorum::of(deliveries.len()).is_met_by(stored) {
         if !missed.is_empty() {
             diagnostics.warning(
                 ATTRIBUTE,

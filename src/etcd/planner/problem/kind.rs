@@ -204,7 +204,8 @@ kinds! {
         NEEDS_CONFIGURATION;
     RevocationListFull(Warning, Problems):
         "The revocation list has no room for the certificates of a former member",
-        "Rotate the CA, which invalidates all of its certificates.",
+        "Rotate the CA to end that access. The list stays full, so destroy client certificates \
+         with revoke_on_destroy = false.",
         NEEDS_CONFIGURATION;
     KeptCertificateExpires(Warning, Problems):
         "A certificate of the previous tool expires soon",

@@ -97,8 +97,9 @@ pub(super) async fn refresh<K: ResourceType>(
         return Outcome::unchanged(current, diagnostics);
     }
     let is_protected = is_protected(&current.state.common().deletion_protection);
-    let is_gone =
-        K::Desired::MAY_DISAPPEAR && view.observed.is_gone() && !K::may_have_moved(&target).await;
+    let is_gone = desired.may_disappear(&view.observed)
+        && view.observed.is_gone()
+        && !K::may_have_moved(&target).await;
     if is_gone {
         // An interrupted removal may not have notified related resources, and no destroy follows.
         diagnostics.extend(K::notify(&target, Event::Removed).await);

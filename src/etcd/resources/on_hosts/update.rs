@@ -226,6 +226,10 @@ impl<'a, K: ResourceType> Update<'a, K> {
             let remaining = &run_result.observed;
             diagnostics.extend(leave::<K>(context, change, &target.desired, remaining).await);
         }
+        // A node whose clean-up has failed stays in the state, so it must keep its access.
+        if diagnostics.has_errors() {
+            return Err(diagnostics);
+        }
         let View { known, observed: before, .. } = &apply.view;
         let observed = std::mem::take(&mut run_result.observed);
         run_result.observed = observed.with_certificates_of(known).with_certificates_of(before);

@@ -13,11 +13,10 @@ use model::{Attr, Diagnostic, Diagnostics};
 use planner::{
     config::cluster_handle::ClusterHandle,
     etcd_backup_schedule::Cluster,
-    etcd_cluster::names,
+    etcd_cluster::{delivery, names},
     host::item::Item,
     name::{Name, NodeKey},
     pki::revocation::{Delivery, check_deliveries, is_enabled},
-    revocation::from_wire,
 };
 use runtime::diagnostics::HostError;
 
@@ -25,7 +24,7 @@ use crate::{
     backup::access,
     config::{cluster_handle, ssh},
     context::Context,
-    remote::{connections, hosts::Hosts, requests},
+    remote::{connections, facts, hosts::Hosts, requests},
 };
 
 const TIMEOUT: Duration = Duration::from_mins(1);
@@ -45,6 +44,12 @@ pub(crate) fn announce(on_destroy: &Attr<bool>, cluster: &Attr<ClusterHandle>) -
         let summary = "Revoking the certificate does not end its access";
         return Diagnostic::warning(summary, detail)
             .with_hint("Delete its user in etcd_rbac.")
+            .into();
+    }
+    if !is_enabled(&cluster.certificate_revocation) {
+        let detail = format!("Cluster {name} sets certificate_revocation = false.");
+        return Diagnostic::warning("The certificate stays valid", detail)
+            .with_hint("To end its access, remove that setting.")
             .into();
     }
     let detail = format!(
@@ -92,11 +97,21 @@ pub(crate) async fn revoke(
         serials = &serials - &in_use;
         deliveries.insert(key, delivery);
     }
+    let is_optional = is_disposable || !is_enabled(&handle.or_default().certificate_revocation);
+    let check = |deliveries: &BTreeMap<&NodeKey, Delivery>| {
+        let label = |key| format!("node {key} ({})", hosts.target(key).host);
+        let labelled = deliveries.iter().map(|(key, found)| (label(key), found.clone()));
+        check_deliveries(&cluster.name, &serials, &labelled.collect(), is_optional)
+    };
+    // The certificate stays in the state, so it must not end up on the lists of a minority.
+    let expected = check(&deliveries);
+    if expected.has_errors() {
+        return Err(expected);
+    }
     let recipient = |(key, delivery): (&&'_ NodeKey, &Delivery)| {
         let (key, member) = cluster.members.get_key_value(*key)?;
-        let closes = (*delivery == Delivery::Enforced).then(|| member.configuration_file.clone());
-        matches!(delivery, Delivery::Enforced | Delivery::Ignored)
-            .then_some(Recipient { key, configuration_to_close: closes })
+        let closes = (*delivery != Delivery::Ignored).then(|| member.configuration_file.clone());
+        delivery.is_stored().then_some(Recipient { key, configuration_to_close: closes })
     };
     let recipients = deliveries.iter().filter_map(recipient).collect();
     let installed = install(hosts, (&cluster.name, &cluster.id), &serials, recipients).await;
@@ -104,9 +119,7 @@ pub(crate) async fn revoke(
         deliveries.insert(key, Delivery::Failed(error.line()));
     }
     let unsaved = access::save(hosts, installed.stored, &cluster.name, &cluster.id).await;
-    let label = |key| format!("node {key} ({})", hosts.target(key).host);
-    let deliveries = deliveries.into_iter().map(|(key, found)| (label(key), found)).collect();
-    let mut found = check_deliveries(&cluster.name, &serials, &deliveries, is_disposable);
+    let mut found = check(&deliveries);
     found.extend(installed.warnings);
     found.extend(unsaved);
     if found.has_errors() { Err(found) } else { Ok(found) }
@@ -128,21 +141,21 @@ async fn inspect(
         path: format!("{stem}{role}.crt"),
         ..CertificateQuery::default()
     });
+    let (owner, unit) = (names::owner(&cluster.name), names::unit(&cluster.name, key));
     let request = ObserveRequest {
-        owners: vec![names::owner(&cluster.name)],
+        owners: vec![owner.clone()],
+        units: vec![unit.clone()],
         files: vec![FileQuery { path: member.configuration_file.clone(), content: true }],
         certificates: certificates.into(),
         ..ObserveRequest::default()
     };
-    let response = hosts.observe(key, request).await?;
-    if !response.owners.iter().any(|found| found.id == cluster.id) {
+    let host = facts::from_response(hosts.observe(key, request).await?, &owner);
+    if host.owner.as_ref().is_none_or(|found| found.id != cluster.id) {
         return Ok((Delivery::NoMember, BTreeSet::new()));
     }
-    let facts = response.certificates.into_iter();
-    let in_use = facts.flat_map(|fact| fact.issuer_serials.into_iter().chain([fact.serial]));
-    let file = response.files.into_iter().next();
-    let configuration = file.and_then(|file| file.content).unwrap_or_default();
-    Ok((Delivery::recorded(&configuration), from_wire(&in_use.collect::<Vec<_>>())))
+    let facts = host.certificates.values();
+    let in_use = facts.flat_map(|fact| fact.issuer_serials.iter().copied().chain(fact.serial));
+    Ok((delivery(&host, &unit, &member.configuration_file), in_use.collect()))
 }
 
 /// A member's host that gets a revocation.

@@ -1,7 +1,7 @@
-//! An installation of 0.7.0 gets revocation under a writer and a Patroni, while the host of a client
-//! is off, and while a second state of the same CA stays on that release.
+//! An installation of 0.7.0 gets revocation under a writer and a Patroni, while the host of a
+//! client is off, and while a second state of the same CA stays on that release.
 
-use std::{error::Error, fs};
+use std::error::Error;
 
 use lab::{Home, Host, HostSpec, Release, release::Earlier};
 use tests::{Outcome, Site, cluster::while_writing, page::demo_code};
@@ -33,8 +33,6 @@ terraform {
   }
 }
 
-PROVIDER
-
 data "terraform_remote_state" "first" {
   backend = "local"
   config  = { path = "../terraform.tfstate" }
@@ -50,6 +48,9 @@ resource "etcd_cluster" "events" {
 }
 "#;
 const ISSUER: &str = "output \"issuer\" { value = etcd_step_ca.main.issuer }\n";
+
+const APPLY_AND_SHOW: &str =
+    "tofu apply > applied.log && tofu plan -detailed-exitcode && tofu show";
 
 const FILES: &str = "/etc/etcd-client/ssl/etcd-demo";
 
@@ -88,11 +89,8 @@ fn create(scene: &Scene<'_>, earlier: &Earlier) -> Outcome {
     {
         scene.write(&format!("{name}.tf"), text)?;
     }
-    let main = fs::read_to_string(scene.user.home().join("main.tf"))?;
-    let provider = main.find("provider \"etcd\"").and_then(|at| main[at..].split_once("\n}\n"));
-    let provider = provider.ok_or("the quickstart has a provider block")?.0.to_owned() + "\n}";
     scene.follow("mkdir second")?;
-    scene.write("second/main.tf", &SECOND.replace("PROVIDER", &provider))?;
+    scene.write("second/main.tf", SECOND)?;
     scene.follow("tofu init && tofu apply && cd second && tofu init && tofu apply")?;
     patroni::start(scene.site)
 }
@@ -106,7 +104,6 @@ fn an_installation_of_0_7_0_gets_revocation_without_rejecting_a_client() -> Outc
     let [primary, replica, _, client] = site.hosts() else { return Err("four hosts".into()) };
     let scene = Scene::new(&site)?;
     create(&scene, &earlier)?;
-    shell(client, &format!("mkdir /root/copy; cp {FILES}-* /root/copy"))?;
     let elected = leadership(&site, primary)?;
     assert_eq!(starts(&site)?, [1; 3]);
 
@@ -125,14 +122,15 @@ fn an_installation_of_0_7_0_gets_revocation_without_rejecting_a_client() -> Outc
     client.boot()?;
     renew_all(&site)?;
     assert!(accepts(&site, FILES));
+    shell(client, &format!("mkdir /root/copy; cp {FILES}-* /root/copy"))?;
     scene.follow("cd second && tofu apply && tofu plan -detailed-exitcode")?;
-    let waiting = scene.follow("tofu apply && tofu plan -detailed-exitcode")?;
+    let waiting = scene.follow(APPLY_AND_SHOW)?;
     waiting.expect_output("cluster events");
     renew_all(&site)?;
     assert!(accepts(&site, FILES) && accepts(&site, "/root/copy/etcd-demo"));
 
     scene.follow("cd second && tofu init -upgrade && tofu apply")?;
-    let finished = scene.follow("tofu apply && tofu plan -detailed-exitcode")?;
+    let finished = scene.follow(APPLY_AND_SHOW)?;
     assert!(!finished.text.contains("cluster events"), "{finished}");
     renew_all(&site)?;
 

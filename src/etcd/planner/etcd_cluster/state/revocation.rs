@@ -7,16 +7,26 @@
 
 use std::collections::BTreeSet;
 
-use formats::pki::{
-    revocation::{OPTIONS, fits, list_path, parse},
-    role::Role,
-    serial::Serial,
+use formats::{
+    etcd::configuration::Configuration,
+    pki::{
+        revocation::{OPTIONS, fits, list_path, parse},
+        role::Role,
+        serial::Serial,
+    },
 };
 
 use crate::{
-    etcd_cluster::state::{cluster::ClusterState, safety::may_disrupt},
+    etcd_cluster::{
+        names,
+        state::{cluster::ClusterState, inputs::manifest::Manifest, safety::may_disrupt},
+    },
     name::NodeKey,
-    observation::holdings::{Holders, Holding},
+    observation::{
+        facts::{HostFacts, UnitFact},
+        holdings::{Holders, Holding},
+    },
+    pki::revocation::Delivery,
 };
 
 /// The certificates of a node, if it has all three.
@@ -85,17 +95,37 @@ pub(crate) fn is_behind(state: &ClusterState<'_>, key: &NodeKey) -> bool {
 
 /// Whether the running member of a node was started before its configuration named the CRL.
 pub(crate) fn awaits_restart(state: &ClusterState<'_>, key: &NodeKey) -> bool {
-    let Some((host, unit)) = state.host(key).zip(state.unit(key)) else { return false };
+    let Some(host) = state.host(key) else { return false };
+    let desired = state.desired;
     let has_options = state
         .configuration(key)
         .is_some_and(|file| OPTIONS.iter().all(|option| file.get(option).is_some()));
-    let file = host.files.get(&state.desired.configuration_path(key));
-    let has_started_since = file.is_some_and(|file| file.modified_ms < unit.active_since_ms);
-    let is_recorded = state.manifest(key).is_some_and(|manifest| manifest.checks_revocation);
-    state.desired.checks_revocation
-        && unit.is_up()
+    let (unit, path) = (names::unit(&desired.name, key), desired.configuration_path(key));
+    desired.checks_revocation
+        && state.unit(key).is_some_and(UnitFact::is_up)
         && state.origin(key).is_none()
-        && !(has_options && (is_recorded || has_started_since))
+        && !(has_options && has_read_crl_options(host, &unit, &path))
+}
+
+/// Whether a member has read the CRL options that its configuration file has, or will at its start.
+fn has_read_crl_options(host: &HostFacts, unit: &str, configuration_path: &str) -> bool {
+    let Some(unit) = host.units.get(unit).filter(|unit| unit.is_up()) else { return true };
+    let file = host.files.get(configuration_path);
+    Manifest::on(host).is_some_and(|manifest| manifest.checks_revocation)
+        || file.is_some_and(|file| file.modified_ms < unit.active_since_ms)
+}
+
+/// What the revocation of a client achieves on the host of a member.
+pub fn delivery(host: &HostFacts, unit: &str, configuration_path: &str) -> Delivery {
+    let file = host.files.get(configuration_path);
+    let text = file.and_then(|file| file.content.as_deref()).unwrap_or_default();
+    if Configuration::parse(text).get(OPTIONS[0]).is_none() {
+        Delivery::Ignored
+    } else if has_read_crl_options(host, unit, configuration_path) {
+        Delivery::Enforced
+    } else {
+        Delivery::AwaitsRestart
+    }
 }
 
 /// Why members are not restarted only to make them check for revoked certificates.

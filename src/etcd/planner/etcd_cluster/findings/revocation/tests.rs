@@ -10,6 +10,7 @@ use crate::{
     etcd_cluster::{
         Run,
         change::Desired,
+        delivery,
         fixture::{desired, etcd_mut, file_mut, host_mut, key, lose, observed, stop},
         plan,
         state::{cluster::ClusterState, revocation::required},
@@ -17,6 +18,7 @@ use crate::{
     },
     lifecycle::on_hosts::OnHosts as _,
     observation::observed::Observed,
+    pki::revocation::Delivery,
     problem::ProblemKind,
 };
 
@@ -123,4 +125,17 @@ fn an_apply_that_repairs_the_cluster_adds_no_restart_to_its_plan() {
     let run = Run::new(planned_from, Some(consent));
     let steps = run.next(&desired, &upgraded(&desired)).expect("a plan").steps;
     assert!(!steps.iter().any(Step::disrupts), "{steps:?}");
+}
+
+#[test]
+fn a_revocation_is_enforced_only_by_a_member_that_has_read_the_option() {
+    let desired = desired(1);
+    let path = desired.configuration_path(&key("1"));
+    let of = |facts: &mut Observed| delivery(host_mut(facts, "1"), "etcd-k8s-1.service", &path);
+    let (mut current, mut earlier) = (observed(&desired), upgraded(&desired));
+    assert_eq!([of(&mut current), of(&mut earlier)], [Delivery::Enforced, Delivery::Ignored]);
+    let written = file_mut(&mut earlier, "1", &path);
+    written.content.clone_from(&file_mut(&mut current, "1", &path).content);
+    written.modified_ms = i64::MAX;
+    assert_eq!(of(&mut earlier), Delivery::AwaitsRestart);
 }

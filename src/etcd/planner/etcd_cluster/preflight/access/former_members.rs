@@ -21,6 +21,8 @@ pub(crate) fn warn(before: &Desired, state: &ClusterState<'_>, diagnostics: &mut
     let mut lines = Vec::new();
     if !desired.checks_revocation {
         lines.push("Its certificates stay valid, because certificate_revocation is false.");
+    } else if !former.iter().all(|old| state.holdings().has_any(&old.key)) {
+        lines.push("No plan has observed its certificates, so they are not revoked.");
     } else if !has_stable_serials {
         lines.push(
             "Its certificates get a new serial number at each renewal, so only those that a plan \
@@ -76,7 +78,7 @@ mod tests {
         let unrecorded = observed(&before);
         let known = unrecorded.clone().with_certificates_of(&unrecorded);
         assert_eq!(warnings(&before, &known), [""; 0]);
-        assert!(warnings(&before, &unrecorded)[0].contains("only those that a plan has observed"));
+        assert!(warnings(&before, &unrecorded)[0].contains("No plan has observed"));
         let off = before.with(|next| next.checks_revocation = false);
         assert_eq!(
             warnings(&off, &known),
