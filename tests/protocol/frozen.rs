@@ -26,6 +26,21 @@ const REPAIRS: [(&str, &str); 5] = [
     ("etcd_step_ca", ": wait until step-ca on "),
 ];
 
+/// Checks that the handle of a CA or a cluster announces revocation, and reverts that in `planned`.
+fn hide_new_flag(planned: &mut Value, lifecycle: &Lifecycle) {
+    let (name, flag) = match lifecycle.type_name.as_str() {
+        "etcd_step_ca" => ("issuer", "stable_serial_numbers"),
+        "etcd_cluster" => ("cluster", "certificate_revocation"),
+        _ => return,
+    };
+    let stored = &lifecycle.stored.state;
+    let mut handle = planned.get(name).clone();
+    assert_eq!(handle.get(flag), &Value::Bool(true));
+    handle.set(flag, stored.get(name).get(flag).clone());
+    planned.set(name, handle);
+    planned.set("generation", stored.get("generation").clone());
+}
+
 /// A cluster keeps the version that was the default when it was created.
 async fn keeps_its_version(plugin: &Plugin, fixture: &Path) -> Outcome {
     let text = fs::read_to_string(fixture)?;
@@ -38,7 +53,8 @@ async fn keeps_its_version(plugin: &Plugin, fixture: &Path) -> Outcome {
     lifecycle.stored.state = lifecycle.upgrade_from(0, &reported["attributes"]).await?;
     let mut config = configuration(&lifecycle);
     config.set("version", Value::Null);
-    let planned = lifecycle.plan(&config).await?.state;
+    let mut planned = lifecycle.plan(&config).await?.state;
+    hide_new_flag(&mut planned, &lifecycle);
     assert_eq!(planned.get("version").as_str(), Some(earlier));
     assert_eq!(planned, lifecycle.stored.state, "nothing is planned");
     Ok(())
@@ -57,15 +73,7 @@ async fn check(plugin: &Plugin, fixture: &Path) -> Outcome {
     let mut lifecycle = load(plugin, &reported).await?;
     let config = configuration(&lifecycle);
     let mut planned = lifecycle.plan(&config).await?.state;
-    if name == "etcd_step_ca" {
-        // The apply adds the provisioners for renewals, which consumers learn from the handle.
-        const FLAG: &str = "stable_serial_numbers";
-        let mut issuer = planned.get("issuer").clone();
-        assert_eq!(issuer.get(FLAG), &Value::Bool(true));
-        issuer.set(FLAG, lifecycle.stored.state.get("issuer").get(FLAG).clone());
-        planned.set("issuer", issuer);
-        planned.set("generation", lifecycle.stored.state.get("generation").clone());
-    }
+    hide_new_flag(&mut planned, &lifecycle);
     let is_old = fixture.to_string_lossy().ends_with("-v0.json");
     if planned != lifecycle.stored.state {
         let steps = planned.get("change_plan").as_list().unwrap_or_default();

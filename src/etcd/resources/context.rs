@@ -45,6 +45,8 @@ pub(crate) struct Context {
     pub(crate) signers: Signers,
     /// The certificates that this run has requested and no state has yet, by resource ID.
     pub(crate) issued: Mutex<HashMap<String, Vec<Holding>>>,
+    /// Held while `issued` is written to hosts.
+    pub(crate) recording: tokio::sync::Mutex<()>,
     /// The certificates of the CAs that this run has planned, by their URLs.
     pub(crate) authorities: Mutex<HashMap<Vec<String>, Vec<Certificate>>>,
 }

@@ -82,6 +82,7 @@ impl Etcd {
                 dead_hosts: Mutex::default(),
                 signers: Signers::default(),
                 issued: Mutex::default(),
+                recording: tokio::sync::Mutex::default(),
                 authorities: Mutex::default(),
             }
         }));

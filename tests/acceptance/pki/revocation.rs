@@ -262,6 +262,48 @@ mod soak {
     use super::*;
 
     #[test]
+    fn the_new_hosts_of_a_killed_apply_are_revoked_when_it_is_reverted() -> Outcome {
+        let site =
+            Site::new("unsaved", vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
+        let configure_with = |members: &[usize], clients: &[usize]| {
+            configure(&site, members, NEWEST).and_then(|()| client(&site, clients, "web"))
+        };
+        // The reload keeps the apply of the client from finishing.
+        let reload =
+            "resource \"etcd_client_certificate\" \"web\" { reload_unit = \"slow.service\" }";
+        site.write("override.tf", reload)?;
+        let slow = "systemd-run --unit slow --property 'ExecReload=/bin/sleep 60' sleep infinity";
+        shell(&site.hosts()[1], slow)?;
+        configure_with(&[1], &[1])?;
+        site.init()?;
+        site.apply()?.expect_ok();
+        shell(&site.hosts()[0], "cp /etc/etcd/ssl/main-root_ca.crt root.crt")?;
+        for (members, clients, stem) in [
+            (&[1][..], &[1, 2][..], CLIENT),
+            (&[1, 2, 3], &[1], "/etc/etcd/ssl/etcd-demo-2-client"),
+        ] {
+            configure_with(members, clients)?;
+            let log = site.directory().join("killed.log");
+            let mut apply = site.start(&["apply", "-auto-approve"], &log)?;
+            let certificate = site.hosts()[1].root_directory().join(format!(".{stem}.crt"));
+            until("the new host has its certificate", || certificate.exists())?;
+            apply.kill()?;
+            apply.wait()?;
+            steal(&site, 2, stem, "unsaved")?;
+            until("the new host has access", || accepts(&site, 1, "unsaved") == [true; 2])?;
+
+            configure_with(&[1], &[1])?;
+            let reverted = site.apply()?;
+            reverted.expect_ok();
+            reverted.expect_output("revoke the");
+            expect_revoked(&site, 1, &["unsaved"])?;
+            assert_eq!(accepts(&site, 1, CLIENT), [true; 2]);
+            site.expect_no_change()?;
+        }
+        site.down()
+    }
+
+    #[test]
     fn etcd_3_5_rejects_withdrawn_clients_and_members() -> Outcome {
         check("3.5.35")
     }

@@ -17,7 +17,7 @@ pub struct ClusterHandle {
     /// The `admin_user` of this resource, unless `take_over` is set.
     #[tf(optional)]
     pub admin_user: Attr<String>,
-    /// The `certificate_revocation` of this resource.
+    /// Whether the members reject revoked certificates.
     #[tf(optional)]
     pub certificate_revocation: Attr<bool>,
     /// `true` if the HTTP gateway is enabled, otherwise null.

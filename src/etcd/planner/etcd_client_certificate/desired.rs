@@ -55,6 +55,8 @@ pub struct Desired {
     pub has_timers: bool,
     /// The argument, which [`Desired::revokes`] interprets.
     pub revoke_on_destroy: Attr<bool>,
+    /// Whether `deletion_protection` permits a replacement.
+    pub is_replaceable: bool,
     /// A change reissues the certificate.
     pub renew_trigger: Option<String>,
     /// The trusted roots, if they are not only the issuer's root.
@@ -137,6 +139,7 @@ impl Desired {
             lifetime_s: lifetime_s?,
             has_timers: config.renewal_timers.cloned().unwrap_or(!needs_applies),
             revoke_on_destroy: config.revoke_on_destroy.clone(),
+            is_replaceable: config.common.deletion_protection.known() == Some(&false),
             renew_trigger: config.renew_trigger.cloned(),
             trusted_roots,
             replaced: Vec::new(),

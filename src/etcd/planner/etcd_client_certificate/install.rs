@@ -11,6 +11,7 @@ use crate::{
         rendered_file::{RenderedFile, unit_path},
     },
     lifecycle::on_hosts::OnHostsExt as _,
+    observation::holdings::unsaved_path,
     pki::renewal::Renewal,
 };
 
@@ -137,6 +138,7 @@ pub fn installed(desired: &Desired, root_pem: &str) -> Vec<Item> {
 /// The paths to observe on a host, each once.
 pub fn queries(desired: &Desired) -> Vec<Query> {
     let mut queries = layout(desired, "").queries();
+    queries.push(Query { path: unsaved_path(&desired.owner()), with_content: true });
     queries.sort_by(|one, other| one.path.cmp(&other.path));
     queries.dedup_by(|one, other| one.path == other.path);
     queries

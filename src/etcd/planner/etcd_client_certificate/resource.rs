@@ -72,6 +72,7 @@ impl OnHosts for Desired {
             is_changed: false,
             issuer: Issuer { keeps_serials: false, ..self.issuer.clone() },
             revoke_on_destroy: false.into(),
+            is_replaceable: false,
             ..self.clone()
         }
     }
@@ -92,7 +93,13 @@ impl OnHosts for Desired {
             )
         });
         let reload = |unit| format!("reload or restart {unit} where it runs, one host at a time");
-        nodes.chain(self.reload_unit.as_ref().map(reload)).collect()
+        // Core drops the warnings of a replacement's creation, and repeats its plan after the
+        // destroy, so the line cannot depend on the previous object.
+        let replacement = (self.is_replaceable && self.revokes()).then(|| {
+            "if this is a replacement, revoke the previous certificates; their clients must reload"
+                .to_owned()
+        });
+        replacement.into_iter().chain(nodes).chain(self.reload_unit.as_ref().map(reload)).collect()
     }
 
     fn check(stage: Stage, view: &View) -> Diagnostics {

@@ -51,13 +51,22 @@ pub fn withdrawn(desired: &Desired, observed: &Observed) -> BTreeSet<Serial> {
 pub(super) fn announce(view: &View, forecast: &mut Forecast) {
     let (Some(before), desired) = (&view.before, &view.desired) else { return };
     let leaving = before.leaving(desired);
+    // An interrupted apply may have installed another name.
+    let has_other_name = |key: &NodeKey| {
+        let host = view.known.host(key);
+        let fact = host.and_then(|host| host.certificates.get(&desired.certificate_file));
+        fact.is_some_and(|fact| fact.key_matches && fact.common_name != desired.common_name)
+    };
     let is_renamed = before.common_name != desired.common_name
+        || desired.nodes.keys().any(has_other_name)
         || before.cluster.client_name != desired.cluster.client_name;
     let has_lost_key = |key: &NodeKey| {
         let is_lost = view.known.host(key).is_some_and(|host| {
             let fact = host.certificates.get(&desired.certificate_file);
-            let is_mismatch = fact.is_some_and(|fact| fact.serial.is_some() && !fact.key_matches);
-            is_mismatch || !host.files.contains_key(&desired.key_file)
+            let is_missing = !host.files.contains_key(&desired.key_file);
+            fact.map_or(is_missing, |fact| {
+                !fact.key_matches && (fact.serial.is_some() || is_missing)
+            })
         });
         is_lost && view.known.holdings.has_stable_serial(key)
     };
@@ -72,7 +81,7 @@ pub(super) fn announce(view: &View, forecast: &mut Forecast) {
         "the previous certificates, once their hosts have the new ones".to_owned()
     } else if !leaving.is_empty() {
         let labels: Vec<String> = leaving.iter().map(|key| before.label(key)).collect();
-        format!("the certificate of {}", labels.join(", "))
+        format!("the access of {}", labels.join(", "))
     } else if desired.nodes.keys().any(has_lost_key) || !withdrawn(desired, &view.known).is_empty()
     {
         "the certificates that no node has any more".to_owned()
@@ -148,7 +157,10 @@ mod tests {
         etcd_client_certificate::fixture::{desired, host},
         fixture::key,
         lifecycle::on_hosts::OnHosts as _,
-        observation::facts::{Fact, HostFacts},
+        observation::{
+            facts::{Fact, FileFact, HostFacts},
+            holdings::unsaved_path,
+        },
     };
 
     fn own(node: &str, number: u32) -> Serial {
@@ -228,6 +240,20 @@ mod tests {
         assert!(rebuilt.is_gone() && !one.may_disappear(&rebuilt));
         assert_eq!(all(&one, &rebuilt), [own("1", 1)].into());
         assert!(Desired { revoke_on_destroy: false.into(), ..one }.may_disappear(&rebuilt));
+    }
+
+    #[test]
+    fn a_node_of_a_killed_apply_is_revoked_if_it_is_reverted() {
+        let (both, one) = (with_nodes(&["1", "2"]), with_nodes(&["1"]));
+        let killed = observe(&both, &[None, Some(own("2", 1))], &Observed::default());
+        let content = serde_json::to_string(&killed.holdings).ok();
+        let mut remaining = host(&one);
+        let record = FileFact { content, ..FileFact::default() };
+        remaining.files.insert(unsaved_path(&one.owner()), record);
+        let refreshed = Observed::of([(key("1"), Fact::Known(remaining))].into())
+            .with_last_known_machines(&Observed::default());
+        assert_eq!(withdrawn(&one, &refreshed), [own("2", 1)].into());
+        assert_eq!(withdrawn(&both, &refreshed), [].into());
     }
 
     #[test]

@@ -4,6 +4,9 @@
 //! all the same. So the private state remembers every number that was issued or observed, until it
 //! has been revoked. For example, node 3 has the number 7 for the key K, and then gets a new host.
 //! Once that host has a certificate for another key, no node has K, and 7 is withdrawn.
+//!
+//! An apply that is killed saves no state. So before a new host gets a certificate, the remaining
+//! hosts get a record of it, which the next refresh reads. A completed apply deletes that record.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,6 +17,13 @@ use crate::{
     name::NodeKey,
     observation::facts::{CertificateFact, HostFacts},
 };
+
+const UNSAVED_PREFIX: &str = "/etc/etcd-node/unsaved-certificates-";
+
+/// The record of the holdings that no state may have, by the resource's owner name in the ledger.
+pub fn unsaved_path(owner: &str) -> String {
+    format!("{UNSAVED_PREFIX}{}.json", owner.replace('/', "-"))
+}
 
 /// A certificate, and all of its renewals that keep the serial number.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -109,6 +119,10 @@ impl Holdings {
         });
         let own = host.certificates.values().filter(|_| host.owner.is_some());
         self.0.extend(own.filter_map(|fact| Holding::of(node, fact)));
+        let record = host.files.iter().find(|(path, _)| path.starts_with(UNSAVED_PREFIX));
+        let unsaved =
+            record.and_then(|(_, file)| serde_json::from_str(file.content.as_ref()?).ok());
+        self.0.extend::<Vec<Holding>>(unsaved.unwrap_or_default());
     }
 
     /// Whether any certificate of a node is known.

@@ -83,7 +83,7 @@ pub fn check_deliveries(
         diagnostics
             .warning(
                 ATTRIBUTE,
-                format!("Cluster {cluster} does not check for revoked certificates yet"),
+                format!("Cluster {cluster} does not check for revoked certificates"),
                 format!(
                     "The revocation is stored, but the members on {} may still accept the \
                      certificate.",
@@ -104,8 +104,7 @@ pub fn check_deliveries(
                 ATTRIBUTE,
                 format!("The revocation did not reach every member of cluster {cluster}"),
                 format!(
-                    "{missed}. Those members accept the certificate until the next apply of the \
-                     cluster that reaches them."
+                    "The certificate is accepted until an apply of the cluster reaches {missed}."
                 ),
             );
         }
@@ -114,10 +113,10 @@ pub fn check_deliveries(
     let summary = format!("The revocation did not reach a majority of cluster {cluster}");
     // A cluster that is on none of its hosts may have been destroyed.
     if is_disposable || absent.len() == deliveries.len() {
-        let detail = format!("{missed}. The members may still accept the certificate.");
+        let detail = format!("The members may still accept the certificate. It missed {missed}.");
         diagnostics.warning(ATTRIBUTE, summary, detail).hint(by_hand);
     } else {
-        let detail = format!("{missed}. The certificate stays in the state.");
+        let detail = format!("The certificate stays in the state. The revocation missed {missed}.");
         diagnostics.error(ATTRIBUTE, summary, detail).hint(
             "Apply again when those hosts are reachable. If the members have changed or are lost, \
              keep the certificate until the cluster's apply is complete. To go on without \

@@ -1,5 +1,8 @@
 //! Ends the access of the client certificates that an update or a destroy withdraws.
 
+use std::time::Duration;
+
+use futures::{FutureExt as _, future::join};
 use host::proto::RenewEndpointUse;
 use model::Diagnostics;
 use planner::{
@@ -7,6 +10,7 @@ use planner::{
     observation::observed::Observed,
 };
 use tf_plugin::provider::Change;
+use tokio::time::timeout;
 
 use super::{EtcdClientCertificate, work::consumer};
 use crate::{
@@ -49,24 +53,36 @@ pub(super) async fn after_update(
     diagnostics
 }
 
-/// Revokes first, because a compromised host may no longer be reachable.
+/// How long the hosts can delay the revocation. One of them may be compromised.
+const REMOVAL_HEAD_START: Duration = Duration::from_secs(15);
+
+/// Deletes the files before it revokes. If the destroy is interrupted and the resource is kept, no
+/// host then has a revoked certificate that looks valid.
 pub(super) async fn remove(
     target: &Target<Desired>,
     state: &Config,
     known: &Observed,
 ) -> Result<Diagnostics, Diagnostics> {
     let desired = &target.desired;
-    let mut warnings = Diagnostics::new();
-    if desired.revokes() {
+    let removal = remove_from_hosts::<EtcdClientCertificate>(target, state, Diagnostics::new());
+    let removal = removal.boxed().shared();
+    let _ = timeout(REMOVAL_HEAD_START, removal.clone()).await;
+    let revoke = async {
+        if !desired.revokes() {
+            return Ok(Diagnostics::new());
+        }
         let (context, serials) = (target.hosts.context(), withdrawal::all(desired, known));
-        let is_disposable = known.is_cluster_disposable;
-        warnings = revocation::revoke(context, &state.cluster, serials, is_disposable).await?;
+        revocation::revoke(context, &state.cluster, serials, known.is_cluster_disposable).await
+    };
+    let (removed, revoked) = join(removal, revoke).await;
+    let is_revoked_early = removed.is_err() && revoked.is_ok() && desired.revokes();
+    let found =
+        [removed, revoked].into_iter().flat_map(|one| one.unwrap_or_else(|errors| errors).0);
+    let mut warnings = Diagnostics(found.collect());
+    warnings.0.extend(is_revoked_early.then(revocation::warn_already_revoked));
+    if warnings.has_errors() {
+        return Err(warnings);
     }
-    let removal = remove_from_hosts::<EtcdClientCertificate>(target, state, warnings).await;
-    let mut warnings = removal.map_err(|mut failure| {
-        failure.0.extend(desired.revokes().then(revocation::warn_already_revoked));
-        failure
-    })?;
     if needs_renew_endpoint(desired, known) {
         warnings.extend(report(target, false).await);
     }

@@ -95,6 +95,7 @@ pub(super) async fn issue(
     let ca = &job.target.ca;
     // If the CA fails, the path unit keeps watching the current certificate.
     let signed = issuance::obtain(hosts, ca, key, order).await?;
+    job.record_unsaved_certificates(key).await;
     if desired.reload_unit.is_some() {
         reload::defer(job, key).await?;
     }

@@ -66,7 +66,7 @@ fn handle(state: &Config, desired: &Desired) -> ClusterHandle {
         id: when_created(&desired.id),
         client_name: when_created(&admitted(desired, Role::Client)),
         admin_user: if desired.is_root() { desired.admin_user.clone().into() } else { Attr::Null },
-        certificate_revocation: state.certificate_revocation.clone(),
+        certificate_revocation: desired.checks_revocation.into(),
         http_gateway: flag(desired.has_gateway),
         password_only_clients: flag(desired.is_password_only),
         trusted_roots: state.trusted_roots.clone(),

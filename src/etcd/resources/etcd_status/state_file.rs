@@ -170,7 +170,7 @@ mod tests {
             ["etcd_cluster", "etcd_step_ca", "etcd_backup_schedule", "etcd_client_certificate"];
         assert_eq!(
             types.map(digest),
-            ["22af159cdeeb3c8e", "29793b687e3fb58b", "0a5e7623345cdbff", "0376b553a3ccdc8c"]
+            ["28ac90cdad266b05", "29793b687e3fb58b", "0a5e7623345cdbff", "79bff6cf713f18b2"]
         );
     }
 }

@@ -1,7 +1,7 @@
 //! The attribute `generation`, and its record on the hosts (ADR 33).
 
 use futures::future::join_all;
-use host::proto::{EnsureRequest, File, Item, TimerHelper, item};
+use host::proto::{Absent, EnsureRequest, File, Item, TimerHelper, item};
 use model::{Attr, Diagnostics, Model as _, field::Field as _, json::to_json};
 use planner::{
     backup::{RESTORE, RestoreConfig},
@@ -10,6 +10,7 @@ use planner::{
     lifecycle::{on_hosts::OnHostsExt as _, state_age::StateAge},
     observation::{
         generation::{Digests, Generation},
+        holdings::unsaved_path,
         observed::{Observed, Planned},
     },
 };
@@ -130,6 +131,10 @@ pub(super) async fn record<K: ResourceType>(
         let mut items = vec![file.clone()];
         if !host.other_timer_helper.is_empty() {
             items.push(Item { item: Some(item::Item::TimerHelper(TimerHelper {})) });
+        }
+        let path = unsaved_path(&owner);
+        if host.files.contains_key(&path) {
+            items.push(Item { item: Some(item::Item::Absent(Absent { path })) });
         }
         let owner = owner.clone();
         let id = id.to_owned();

@@ -25,6 +25,7 @@ mod steps;
 mod target;
 mod timer_helper;
 mod unfinished;
+mod unsaved;
 mod update;
 
 use std::{

@@ -117,17 +117,7 @@ pub(crate) struct Order<'a> {
     pub(crate) external_ca: Option<Provisioner>,
 }
 
-/// Generates the key if it is missing, has the CA sign the certificate, and installs it.
-pub(crate) async fn issue(
-    hosts: &Hosts,
-    ca: &Hosts,
-    key: &NodeKey,
-    order: Order<'_>,
-) -> Result<Ensure, HostError> {
-    install(hosts, key, obtain(hosts, ca, key, order).await?).await
-}
-
-/// The part of [`issue`] that leaves the current certificate in place.
+/// Generates the key if it is missing, and has the CA sign the certificate for [`install`].
 pub(crate) async fn obtain(
     hosts: &Hosts,
     ca: &Hosts,

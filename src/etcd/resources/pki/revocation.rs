@@ -63,7 +63,7 @@ pub(crate) fn announce(on_destroy: &Attr<bool>, cluster: &Attr<ClusterHandle>) -
 
 /// The warning for a destroy that failed after [`revoke`] had succeeded.
 pub(crate) fn warn_already_revoked() -> Diagnostic {
-    let detail = "The revocation preceded the failed removal, and applies on all members except \
+    let detail = "Although the removal has failed, the revocation applies on all members except \
                   those that other warnings name. The resource stays in the state, and any \
                   certificate that it reissues is rejected too.";
     let hint =

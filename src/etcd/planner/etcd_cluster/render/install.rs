@@ -28,7 +28,7 @@ use crate::{
         rendered_file::{RenderedFile, sha256, unit_path},
     },
     name::NodeKey,
-    observation::observed::Observed,
+    observation::{holdings::unsaved_path, observed::Observed},
 };
 
 /// The prerequisites for installing binaries and certificates. `root` is the root certificate of
@@ -40,7 +40,9 @@ pub fn prepared(desired: &Desired, key: &NodeKey, root: &str) -> Vec<Item> {
 
 /// The paths to observe on the host of a node.
 pub fn queries(desired: &Desired, key: &NodeKey) -> Vec<Query> {
-    layout(desired, key, InitialState::Existing, "").queries()
+    let mut queries = layout(desired, key, InitialState::Existing, "").queries();
+    queries.push(Query { path: unsaved_path(&names::owner(&desired.name)), with_content: true });
+    queries
 }
 
 /// Drops the default `data_dir` from `items` if it belongs to an old member of a migration.

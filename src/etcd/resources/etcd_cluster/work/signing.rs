@@ -15,7 +15,7 @@ use crate::{
     etcd_cluster::certify::order,
     pki::{
         external::Provisioner,
-        issuance::{self, Order, issue},
+        issuance::{self, Order},
     },
     remote::{hosts::Hosts, requests},
 };
@@ -78,8 +78,8 @@ impl ClusterWork<'_> {
             )?,
             ..order(&desired, key, role, &sources)
         };
-        let issued = issue(self.hosts, &self.job.target.ca, key, order).await;
-        if let Err(error @ HostError::Ca { .. }) = &issued {
+        let signed = issuance::obtain(self.hosts, &self.job.target.ca, key, order).await;
+        if let Err(error @ HostError::Ca { .. }) = &signed {
             lock_ignoring_poison(&self.run).lose_ca();
             if lock_ignoring_poison(&self.run).defers_signing(self.desired, &last) {
                 tracing::warn!(
@@ -88,7 +88,9 @@ impl ClusterWork<'_> {
                 return Ok(Ensure::NotNeeded);
             }
         }
-        issued
+        let signed = signed?;
+        self.job.record_unsaved_certificates(key).await;
+        issuance::install(self.hosts, key, signed).await
     }
 
     /// Reads the root certificate from a member, so that the CA is needed only for signing.

@@ -113,7 +113,7 @@ fn gain_hint(caller: Caller, policy: AccessPolicy) -> Option<&'static str> {
              first."
         }
         (Caller::RevokedClient, _) => {
-            "Withdrawn certificates can be renewed, so rotate the CA first."
+            "Only a rotation of the CA keeps withdrawn certificates out without revocation."
         }
         (Caller::Nameless, Admission::Constrained) => {
             "This provider issues no certificate without names. If the cluster trusts an imported \
@@ -209,7 +209,7 @@ mod tests {
         let changes = [(0, 1), (2, 0), (0, 4), (4, 12), (6, 22), (21, 4)];
         let texts = changes
             .map(|(before, after)| announced(Some(&combination(before)), &combination(after)));
-        expect![[r"
+        expect![[r#"
             Cluster k8s changes who has access
             Gain access: HTTP clients, such as Patroni; certificates without subject alternative names.
             Lose access: client certificates with additional names.
@@ -217,7 +217,7 @@ mod tests {
 
             Cluster k8s changes who has access
             Gain access: withdrawn client certificates; certificates of removed members.
-            Hint: Withdrawn certificates can be renewed, so rotate the CA first.
+            Hint: Only a rotation of the CA keeps withdrawn certificates out without revocation.
 
             Cluster k8s changes who has access
             Gain access: certificates of members; certificates of removed members.
@@ -241,7 +241,7 @@ mod tests {
             Lose access: HTTP clients, such as Patroni; users with a password but no certificate; anyone who can reach the port.
             Can act as root: certificates of members; certificates of removed members.
             Hint: Give each service that uses a member's certificate an etcd_client_certificate. Members keep their keys, so if one was ever copied off its host, replace that member first. To keep HTTP clients, set http_gateway = true. First give each password user an etcd_client_certificate with an empty common_name.
-        "]].assert_eq(&texts.join("\n"));
+        "#]].assert_eq(&texts.join("\n"));
     }
 
     #[test]
