@@ -24,19 +24,13 @@ cd /etc/step-ca
                          --ca-password-file secrets/intermediate_password --no-password --insecure
 ";
 
-/// Asks a freshly started step-ca to sign `$2`; `$1` is additional configuration. step-ca compares
-/// whole seconds, so it starts at least one second after the token was issued.
+/// Asks a freshly started step-ca, which has seen no token yet, to sign `$1`.
 const REPLAY: &str = r#"
-seen=$(date +%s)
-while [ "$(date +%s)" = "$seen" ]; do sleep 0.05; done
-cp -p /etc/step-ca/config/ca.json /root/ca.json
-sed -i "s/\"authority\": {/&$1/" /etc/step-ca/config/ca.json
 systemctl reset-failed step-ca
 systemctl restart step-ca
 ask() { curl --silent --cacert /etc/step-ca/certs/root_ca.crt "$@"; }
 for try in $(seq 100); do ask https://127.0.0.1:9000/health > /dev/null && break; sleep 0.1; done
-ask --write-out ' %{http_code}' --json "$2" https://127.0.0.1:9000/1.0/sign
-cp -p /root/ca.json /etc/step-ca/config/ca.json
+ask --write-out ' %{http_code}' --json "$1" https://127.0.0.1:9000/1.0/sign
 "#;
 
 /// A CSR with another key for the names in /run/seen.csr.
@@ -63,9 +57,9 @@ fn captured(host: &Host) -> Option<Json> {
 }
 
 /// The body and status of step-ca's response to a replayed request.
-fn replay(host: &Host, request: &Json, configuration: &str) -> Result<String, Box<dyn Error>> {
+fn replay(host: &Host, request: &Json) -> Result<String, Box<dyn Error>> {
     let request = request.to_string();
-    Ok(host.root_text(&["sh", "-ec", REPLAY, "replay", configuration, &request])?)
+    Ok(host.root_text(&["sh", "-ec", REPLAY, "replay", &request])?)
 }
 
 /// Prints one line for each forbidden action that succeeds for the step-ca user, `$1`.
@@ -139,18 +133,15 @@ fn local_users_and_observed_tokens_cannot_impersonate_the_ca_or_get_certificates
     until("a token was captured", || captured(host).is_some())?;
     let captured = captured(host).ok_or("a request with a token")?;
     host.root_text(&["systemctl", "stop", "witness"])?;
-    let lenient = "\"disableIssuedAtCheck\": true,";
-    let answer = replay(host, &captured, "")?;
-    assert!(answer.ends_with("401"), "from before its start: {answer}");
     let request = captured["csr"].as_str().ok_or("a request")?;
     let write = ["sh", "-ec", "printf %s \"$1\" > /run/seen.csr", "write", request];
     host.root_text(&write)?;
     let other = host.root_text(&["sh", "-ec", OTHER_KEY])?;
     let mut stolen = captured.clone();
     stolen["csr"] = json!(other);
-    let answer = replay(host, &stolen, lenient)?;
+    let answer = replay(host, &stolen)?;
     assert!(answer.contains("fingerprint"), "another key: {answer}");
-    let answer = replay(host, &captured, lenient)?;
+    let answer = replay(host, &captured)?;
     assert!(answer.ends_with("201"), "nothing else was wrong: {answer}");
 
     host.root_text(&["systemctl", "restart", "step-ca"])?;

@@ -78,8 +78,8 @@ fn a_replaced_host_and_an_unmounted_disk_get_no_backup() -> Outcome {
 
     let before = snapshots(&scene);
     hosts[2].boot()?;
-    let log = shell(&hosts[2], &format!("{ELAPSE}; {LOG}"))?;
-    assert!(log.contains("leaves the run to the others"), "{log}");
+    // The members reject its revoked certificate.
+    shell(&hosts[2], &format!("if {ELAPSE}; then exit 1; fi"))?;
     assert_eq!(snapshots(&scene), before);
 
     let count = "find /mnt/backups -name '*.db.age' | wc -l";
@@ -93,10 +93,11 @@ fn a_replaced_host_and_an_unmounted_disk_get_no_backup() -> Outcome {
     assert!(log.contains("/mnt/backups is listed in /etc/fstab but is not mounted"), "{log}");
     assert_eq!(shell(&hosts[0], count)?, copies);
 
+    let log = shell(&hosts[1], &format!("systemctl stop etcd-demo-2; {ELAPSE}; {LOG}"))?;
+    assert!(log.contains("leaves the run to the others"), "{log}");
+
     // Without quorum, only an operator can save the last copy of the data.
-    for (index, key) in [(1, 2), (3, 3)] {
-        shell(&hosts[index], &format!("systemctl stop etcd-demo-{key}.service"))?;
-    }
+    shell(&hosts[3], "systemctl stop etcd-demo-3")?;
     shell(&hosts[0], &format!("if {ELAPSE}; then exit 1; fi"))?;
     assert_eq!(snapshots(&scene), before);
     hosts[0].root_text(&TAKE)?;

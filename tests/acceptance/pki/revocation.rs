@@ -289,6 +289,8 @@ mod soak {
             until("the new host has its certificate", || certificate.exists())?;
             apply.kill()?;
             apply.wait()?;
+            // The helper holds its locks until the reload has ended.
+            shell(&site.hosts()[1], "systemctl stop slow || true")?;
             steal(&site, 2, stem, "unsaved")?;
             until("the new host has access", || accepts(&site, 1, "unsaved") == [true; 2])?;
 

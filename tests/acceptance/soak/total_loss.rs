@@ -89,7 +89,10 @@ fn set_up(scene: &Scene) -> Result<String, Box<dyn Error>> {
     first.root_text(&TAKE)?;
     shell(first, "/opt/etcd-node/current/etcd-node backup ca --now")?;
     assert!(can_put(first, "/etc/revoked", "/before/a"));
-    let clients = shell(first, "tar -chzC /etc kept revoked | base64 -w0")?;
+    let member = "mkdir /etc/member; cd /etc/member; cp ../kept/ca.crt .
+        for end in crt key; do cp ../etcd/ssl/etcd-demo-1-client.$end client.$end; done";
+    shell(first, member)?;
+    let clients = shell(first, "tar -chzC /etc kept revoked member | base64 -w0")?;
     site.write("revoked.tf", "")?;
     site.write("rbac.tf", &RBAC.replace("/before/", "/after/"))?;
     site.apply()?.expect_ok();
@@ -186,12 +189,15 @@ fn recovers(name: &str, keeps_state: bool) -> Outcome {
     assert_eq!(rules(&member)?, old_rules);
     for host in new {
         shell(host, &format!("echo {clients} | base64 -d | tar -xzC /root"))?;
-        assert!(
-            can_put(host, "/root/kept", "/after/a") && !can_put(host, "/root/kept", "/before/a")
-        );
         assert!(!can_put(host, "/root/revoked", "/after/a"));
+        // Only the state knows the certificates of the lost hosts.
+        for lost in ["/root/kept", "/root/member"] {
+            assert_eq!(can_put(host, lost, "/after/a"), !keeps_state, "{lost}");
+        }
     }
-    assert!(can_put(&new[0], "/etc/kept", "/after/b"));
+    assert!(
+        can_put(&new[0], "/etc/kept", "/after/b") && !can_put(&new[0], "/etc/kept", "/before/a")
+    );
     assert!(scene.point(4)?.revision > revision);
     site.expect_no_change()?;
     site.write("main.tf", &scene.main)?;

@@ -100,7 +100,7 @@ mod soak {
         let blocks = operator.blocks((CERTIFICATES, "## Rotate the CA"), "terraform")?;
         operator.site().write("next.tf", &blocks[0])?;
         operator.apply()?;
-        let mut previous = "issuer                = etcd_step_ca.main.issuer";
+        let mut previous = "issuer               = etcd_step_ca.main.issuer";
         for block in &blocks[1..] {
             operator.edit(previous, block)?;
             let apply = operator.apply()?;

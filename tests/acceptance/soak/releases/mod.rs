@@ -27,13 +27,14 @@ const TMPFILES: &str = "install the tmpfiles.d rule on ";
 const TIMER_HELPER: &str = "update etcd-node for the timers on ";
 
 /// The steps that install the compaction timer and revocation, which every release needs.
-const UPGRADE: [&str; 9] = [
+const UPGRADE: [&str; 10] = [
     "prepare the host of ",
     "write configuration and units on ",
     "enable the unit and timers on ",
     "create or update the CA's keys and configuration on ",
     "restart step-ca on ",
     "wait until step-ca on ",
+    "write the root certificate and the renewal units on ",
     "issue ",
     RESTART_MEMBERS,
     "reload ",

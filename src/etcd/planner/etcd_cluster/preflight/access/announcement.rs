@@ -209,7 +209,7 @@ mod tests {
         let changes = [(0, 1), (2, 0), (0, 4), (4, 12), (6, 22), (21, 4)];
         let texts = changes
             .map(|(before, after)| announced(Some(&combination(before)), &combination(after)));
-        expect![[r#"
+        expect![[r"
             Cluster k8s changes who has access
             Gain access: HTTP clients, such as Patroni; certificates without subject alternative names.
             Lose access: client certificates with additional names.
@@ -241,7 +241,7 @@ mod tests {
             Lose access: HTTP clients, such as Patroni; users with a password but no certificate; anyone who can reach the port.
             Can act as root: certificates of members; certificates of removed members.
             Hint: Give each service that uses a member's certificate an etcd_client_certificate. Members keep their keys, so if one was ever copied off its host, replace that member first. To keep HTTP clients, set http_gateway = true. First give each password user an etcd_client_certificate with an empty common_name.
-        "#]].assert_eq(&texts.join("\n"));
+        "]].assert_eq(&texts.join("\n"));
     }
 
     #[test]
