@@ -69,7 +69,7 @@ fn guides(site: &Site, user: &Newcomer<'_>, bucket: &Bucket) -> Outcome {
     dead.boot()?;
     let hints = replaced.text.lines().filter(|line| line.contains("etcd-node leave"));
     let hints: Vec<&str> = hints.filter_map(|line| Some(&line[line.find("/opt/")?..])).collect();
-    assert_eq!(hints.len(), 1, "for the member and the schedule: {replaced}");
+    assert_eq!(hints.len(), 2, "for the cluster and for the CA: {replaced}");
     dead.root_text(&["sh", "-ec", &hints.join("\n")])?;
 
     apply(&cluster.replace("\n  name ", "\n  deletion_protection = false\n  name "))?;

@@ -18,7 +18,7 @@ use crate::{
     observation::facts::{CertificateFact, HostFacts},
 };
 
-const UNSAVED_PREFIX: &str = "/etc/etcd-node/unsaved-certificates-";
+pub(super) const UNSAVED_PREFIX: &str = "/etc/etcd-node/unsaved-certificates-";
 
 /// The record of the holdings that no state may have, by the resource's owner name in the ledger.
 pub fn unsaved_path(owner: &str) -> String {

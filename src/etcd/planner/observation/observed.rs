@@ -15,7 +15,7 @@ use crate::{
     observation::{
         facts::{Fact, HostFacts},
         generation::Digests,
-        holdings::{Holding, Holdings},
+        holdings::{Holding, Holdings, UNSAVED_PREFIX},
     },
 };
 
@@ -138,9 +138,19 @@ impl Observed {
     /// Drops the holdings, and the facts from which they would be derived again.
     pub fn forget_certificates(&mut self) {
         self.holdings = Holdings::default();
+        self.forget_unsaved_records();
         for fact in self.hosts.values_mut() {
             if let Fact::Known(host) = fact {
                 host.certificates.clear();
+            }
+        }
+    }
+
+    /// Drops the hosts' records of unsaved certificates, which a completed apply deletes.
+    pub fn forget_unsaved_records(&mut self) {
+        for fact in self.hosts.values_mut() {
+            if let Fact::Known(host) = fact {
+                host.files.retain(|path, _| !path.starts_with(UNSAVED_PREFIX));
             }
         }
     }

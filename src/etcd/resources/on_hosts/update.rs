@@ -312,6 +312,7 @@ impl<'a, K: ResourceType> Update<'a, K> {
     async fn record_generation(&self, run_result: &mut RunResult, number: u32) {
         let id = self.target.desired.id();
         generation::record::<K>(&self.target, id, self.change, &run_result.observed, number).await;
+        run_result.observed.forget_unsaved_records();
         run_result.generation = Some(number);
     }
 

@@ -27,7 +27,7 @@ const TMPFILES: &str = "install the tmpfiles.d rule on ";
 const TIMER_HELPER: &str = "update etcd-node for the timers on ";
 
 /// The steps that install the compaction timer and revocation, which every release needs.
-const UPGRADE: [&str; 10] = [
+const UPGRADE: [&str; 12] = [
     "prepare the host of ",
     "write configuration and units on ",
     "enable the unit and timers on ",
@@ -35,6 +35,8 @@ const UPGRADE: [&str; 10] = [
     "restart step-ca on ",
     "wait until step-ca on ",
     "write the root certificate and the renewal units on ",
+    "write the CA's configuration on ",
+    " a standby",
     "issue ",
     RESTART_MEMBERS,
     "reload ",
@@ -322,12 +324,15 @@ impl<'a> Scene<'a> {
         for step in helper {
             upgraded.expect_output(step.trim_end());
         }
-        let files = || {
-            // Installing the timers adds the helper's lines to units that lack them.
-            let sums = "grep -v -e record-start -e restore-crl -e 'etcd-node stop' \
-                        /etc/etcd-node/secrets/* /etc/systemd/system/etcd-*.* 2>&1 | sha256sum";
-            let hosts = self.site.hosts().iter();
-            hosts.map(|host| host.root_text(&["sh", "-c", sums])).collect::<Result<Vec<_>, _>>()
+        // The upgrade may add lines and units, but rewrites none.
+        let files = || -> Result<BTreeSet<String>, Box<dyn Error>> {
+            let script = "grep -Hs . /etc/etcd-node/secrets/* /etc/systemd/system/etcd-*.*; true";
+            let mut lines = BTreeSet::new();
+            for host in self.site.hosts() {
+                let text = host.root_text(&["sh", "-c", script])?;
+                lines.extend(text.lines().map(|line| format!("{}: {line}", host.address())));
+            }
+            Ok(lines)
         };
         let before = files()?;
         let repairs = [case.repairs, &UPGRADE, &[TIMER_HELPER]].concat();
@@ -348,7 +353,8 @@ impl<'a> Scene<'a> {
             let timers = ["systemctl", "list-units", "--state=active", "compact-etcd-*.timer"];
             assert!(host.root_text(&timers)?.contains("compact-etcd-"));
         }
-        assert!(!case.repairs.is_empty() || files()? == before, "a secret or a unit was rewritten");
+        let rewritten = &before - &files()?;
+        assert!(!case.repairs.is_empty() || rewritten.is_empty(), "{rewritten:#?}");
         Ok(())
     }
 
