@@ -54,7 +54,8 @@ pub(crate) enum Disruption {
 impl Disruption {
     /// Whether announcing this disruption permits `needed`. A plan without quorum cannot know the
     /// ID of a member whose data is lost, so it announces the removal for that node. A restore
-    /// that loses a connection continues on the remaining nodes.
+    /// that loses a connection continues on the remaining nodes. Members that were to restart
+    /// together may turn out to have a quorum.
     fn permits(&self, needed: &Self) -> bool {
         match (self, needed) {
             (Self::RemoveLost { node, member_id: None }, Self::RemoveLost { node: other, .. }) => {
@@ -63,6 +64,7 @@ impl Disruption {
             (Self::Restore { nodes, from }, Self::Restore { nodes: remaining, from: other }) => {
                 from == other && remaining.iter().all(|node| nodes.contains(node))
             }
+            (Self::RestartAll, Self::Restart { user: None, version: None, .. }) => true,
             _ => self == needed,
         }
     }

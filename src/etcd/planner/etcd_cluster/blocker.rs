@@ -67,6 +67,8 @@ pub enum Blocker {
          its data", node.key
     )]
     UnstartedVoter { node: Location, voter: String },
+    #[error("the plan cannot tell which steps follow, because {why}")]
+    Unpredictable { why: String },
     #[error("{}; {}", ports.join("; "), hint.trim_end_matches('.'))]
     PeerPortRejected { ports: Vec<String>, hint: String },
     #[error(

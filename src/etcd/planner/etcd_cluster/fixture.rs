@@ -15,11 +15,13 @@ use model::{Diagnostic, Diagnostics};
 pub(crate) use crate::fixture::{issuer, key};
 use crate::{
     config::common::Common,
+    consent::Consent,
     etcd_cluster::{
+        Run,
         change::Desired,
+        forecast::{first_facts, stages::UpdateForecast},
         lint::lint,
         names,
-        phases::plan::plan,
         plan::Plan,
         render::{
             certificate::{CERTIFICATE_MODE, subject},
@@ -34,6 +36,7 @@ use crate::{
                 manifest::{Manifest, NotedFields},
                 membership::{Standing, standing},
             },
+            revocation::deferral,
         },
     },
     fixture::{nodes, written},
@@ -438,6 +441,15 @@ pub(crate) fn warned(desired: &Desired, observed: &Observed) -> String {
     let reported =
         reported.map(|diagnostic| format!("{}\n{}", diagnostic.summary, diagnostic.detail()));
     reported.collect::<Vec<_>>().join("\n")
+}
+
+/// All steps that bring the cluster to `desired`, and what is blocked afterwards.
+pub(crate) fn plan(desired: &Desired, observed: &Observed) -> Plan {
+    let mut run = Run::new(Observed::default(), Some(Consent::default()));
+    let restarts = deferral(&ClusterState::new(desired, observed)).is_none();
+    let stage = desired.with(|next| next.change.restarts_for_revocation = Some(restarts));
+    let facts = first_facts::of_update(&View::of(stage.clone(), observed.clone()), &stage);
+    UpdateForecast::default().converge(&stage, facts, &mut run)
 }
 
 /// The planned steps and blockers, one per line.

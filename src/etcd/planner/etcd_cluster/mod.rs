@@ -45,6 +45,7 @@ pub use change::{
     former::{Former, FormerPlace},
     operation::Operation,
 };
+pub use forecast::audit::{Audit, Surprise};
 pub(crate) use formats::pki::role::is_reserved;
 pub use formats::pki::role::{Role, common_name, is_scope, may_have};
 pub use phases::{

@@ -3,6 +3,7 @@
 pub mod debian_package;
 pub mod disk_space;
 pub(crate) mod drop_in;
+pub(crate) mod expected;
 pub(crate) mod firewall;
 pub mod item;
 pub mod layout;

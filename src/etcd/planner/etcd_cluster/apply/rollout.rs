@@ -68,7 +68,9 @@ impl<'a> Rollout<'a> {
         if let Some(rollback) = self.target.as_ref().and_then(|target| target.rollback.clone()) {
             announced.get_or_insert_default().extend(rollback);
         }
-        Run::new(self.machines.clone(), announced)
+        let mut run = Run::new(self.machines.clone(), announced);
+        run.was_planned_without_quorum = self.view.known.members().is_none();
+        run
     }
 
     /// Replaces the remaining stages by the rollbacks. A rollback that fails does not stop the next

@@ -56,11 +56,14 @@ pub fn awaits_rejoin(state: &ClusterState<'_>, key: &NodeKey) -> bool {
 
 /// A change in progress.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct Run {
     /// The machines that the change started on.
     machines: Observed,
     /// The disruptions that the plan announced; `None` while the cluster is being created.
     pub(super) announced: Option<Consent>,
+    /// The plan could not read the member list and the alarms.
+    pub(super) was_planned_without_quorum: bool,
     completed: Vec<Step>,
     /// An apply compacts the history at most once, in all its stages.
     has_compacted: bool,
@@ -76,6 +79,7 @@ impl Run {
         Self {
             machines,
             announced,
+            was_planned_without_quorum: false,
             completed,
             has_compacted: false,
             defers_step_cli: false,
@@ -148,11 +152,32 @@ impl Run {
     /// # Errors
     /// The cluster is in a state that an operator must resolve.
     pub fn next(&self, desired: &Desired, observed: &Observed) -> Result<Plan, Diagnostic> {
-        let mut desired = remaining_after(desired, &self.completed).into_owned();
+        let mut desired = desired.clone();
         desired.change.restarts_for_revocation = self.restarts_for_revocation(&desired, observed);
-        let desired = &desired;
-        self.check_hosts(desired, observed)?;
-        let observed = &self.without_ungranted_history(observed);
+        self.check_hosts(&desired, observed)?;
+        let announced = self.announced.as_ref();
+        let may_compact = announced.is_some_and(|all| all.grant(&Disruption::Compact).is_some());
+        let plan = self.plan(&desired, observed, may_compact)?;
+        self.check_consent(&desired, observed, plan)
+    }
+
+    /// Like [`Self::next`], for the forecast from which the consent comes.
+    pub(crate) fn forecast(&self, desired: &Desired, facts: &Observed) -> Result<Plan, Diagnostic> {
+        self.plan(desired, facts, true)
+    }
+
+    fn plan(
+        &self,
+        desired: &Desired,
+        observed: &Observed,
+        may_compact: bool,
+    ) -> Result<Plan, Diagnostic> {
+        let desired = &*remaining_after(desired, &self.completed);
+        // Every deletion adds history, which must not stop other repairs.
+        let observed = &mut observed.clone();
+        for etcd in observed.responses_mut() {
+            etcd.has_history &= may_compact && !self.has_compacted;
+        }
         let rest = self.is_ca_unavailable.then(|| plan_without_ca(desired, observed));
         let rest = rest.filter(|plan| !plan.steps.is_empty());
         let mut plan = match rest {
@@ -173,7 +198,7 @@ impl Run {
             });
         }
         check_safety(desired, observed, &plan)?;
-        self.check_consent(desired, observed, plan)
+        Ok(plan)
     }
 
     /// The plan has decided this. It is not reconsidered when the apply has repaired a member, or
@@ -186,19 +211,6 @@ impl Run {
             let restart = Disruption::Restart { node: key.clone(), user: None, version: None };
             announced.grant(&restart).is_some()
         }))
-    }
-
-    /// Hides the history unless it may be compacted. Every deletion adds history, which must not
-    /// stop other repairs.
-    fn without_ungranted_history(&self, observed: &Observed) -> Observed {
-        let announced = self.announced.as_ref();
-        let is_granted = !self.has_compacted
-            && announced.is_some_and(|consent| consent.grant(&Disruption::Compact).is_some());
-        let mut observed = observed.clone();
-        for etcd in observed.responses_mut() {
-            etcd.has_history &= is_granted;
-        }
-        observed
     }
 
     /// Checks that the hosts are those that the change started on, and that they still hold this
@@ -256,12 +268,15 @@ impl Run {
         for step in plan.wave().iter().filter(|step| step.needs_consent()) {
             let grant = step.grant().and_then(|needed| announced.grant(&needed.disruption));
             let Some(promised) = grant.map(|grant| grant.tolerance) else {
-                return Err(Diagnostic::refusal(
+                let why = if self.was_planned_without_quorum && observed.members().is_some() {
                     format!(
-                        "the cluster changed since the plan, which did not announce \"{step}\""
-                    ),
-                    "run `tofu plan` again, review the new steps, and apply.",
-                ));
+                        "the quorum is back, and has revealed work that no plan could see: {step}"
+                    )
+                } else {
+                    format!("the cluster changed since the plan, which did not announce \"{step}\"")
+                };
+                let hint = "run `tofu plan` again, review the new steps, and apply.";
+                return Err(Diagnostic::refusal(why, hint));
             };
             // Stopping a member that does not serve costs no fault tolerance.
             if let Some((node, tolerance)) = step.outage()

@@ -96,8 +96,7 @@ mod tests {
     use crate::{
         etcd_cluster::{
             findings::drift::drift,
-            fixture::{desired, etcd_mut, id, key, observed},
-            phases::plan::plan,
+            fixture::{desired, etcd_mut, id, key, observed, plan},
         },
         observation::observed::Observed,
     };
@@ -146,6 +145,7 @@ mod tests {
                 "move leadership from node 1 to node 2",
                 "defragment the database of node 1; the cluster keeps serving, unless another \
                  member fails",
+                "disarm the NOSPACE alarm",
             ]
         );
         etcd_mut(&mut observed, "2").database_size_bytes = 100 << 20;

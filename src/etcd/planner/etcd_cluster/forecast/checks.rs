@@ -1,25 +1,21 @@
 //! Checks of the steps that a change would take, so that the plan reports what the apply would run
 //! into.
 
-use model::{Diagnostics, Path, Severity};
+use model::{Diagnostic, Diagnostics, Path, Severity};
 
 use crate::{
     config::node::NODES,
     etcd_cluster::{
         change::Desired,
         findings::space::space_remedy,
-        forecast::stages::{StageWalks, Walk},
-        plan::Plan,
+        forecast::stages::{RefusedJoin, UpdateForecast},
         state::{
             cluster::ClusterState,
-            inputs::{
-                membership::Standing,
-                voters::{needs_all_voters, tolerance},
-            },
+            inputs::{membership::Standing, voters::tolerance},
             permission::{GRANT_CAVEAT, denied},
-            status::{status, why_not_healthy},
+            status::status,
         },
-        step::{Removal, Step},
+        step::Step,
         takeover::check_originals,
     },
     lifecycle::on_hosts::View,
@@ -32,7 +28,11 @@ pub(crate) fn warn(view: &View<Desired>, steps: &[Step], diagnostics: &mut Diagn
 }
 
 /// Refuses an update whose forecast has a step that would fail.
-pub(crate) fn refuse(view: &View<Desired>, forecast: &StageWalks, diagnostics: &mut Diagnostics) {
+pub(crate) fn refuse(
+    view: &View<Desired>,
+    forecast: &UpdateForecast,
+    diagnostics: &mut Diagnostics,
+) {
     let desired = &view.desired;
     // With other certificates, the apply sees other members and permissions than the refresh did.
     let changes_credentials =
@@ -40,15 +40,11 @@ pub(crate) fn refuse(view: &View<Desired>, forecast: &StageWalks, diagnostics: &
     if changes_credentials {
         return;
     }
-    let Some(first) = forecast.walks.first() else {
-        return;
-    };
+    let state = &ClusterState::new(desired, &view.observed);
     let mut refusals = Diagnostics::default();
-    check_root_role(view, first, &mut refusals);
-    for walk in &forecast.walks {
-        check_joins(&walk.state(), &walk.plan, &mut refusals);
-    }
-    check_originals(&first.state(), &mut refusals);
+    check_root_role(view, state, forecast, &mut refusals);
+    refusals.0.extend(forecast.refused_join.iter().map(|join| refuse_join(view, join)));
+    check_originals(state, &mut refusals);
     // A destroy first plans an update to the unchanged configuration, and must remain possible.
     let is_unchanged = view.is_repair();
     refusals.0.dedup();
@@ -66,12 +62,16 @@ pub(crate) fn refuse(view: &View<Desired>, forecast: &StageWalks, diagnostics: &
 }
 
 /// Refuses a change that etcd's authentication would reject.
-fn check_root_role(view: &View<Desired>, first: &Walk, diagnostics: &mut Diagnostics) {
-    let state = &first.state();
+fn check_root_role(
+    view: &View<Desired>,
+    state: &ClusterState<'_>,
+    forecast: &UpdateForecast,
+    diagnostics: &mut Diagnostics,
+) {
     let Some([why, hint]) = denied(state) else {
         return;
     };
-    if let Some(action) = needs_root_role(view, state, &first.plan) {
+    if let Some(action) = needs_root_role(view, state, forecast) {
         diagnostics
             .error(
                 Path::NONE,
@@ -84,7 +84,11 @@ fn check_root_role(view: &View<Desired>, first: &Walk, diagnostics: &mut Diagnos
 
 /// The first action of a change that needs the role. The role cannot be granted without quorum, so
 /// a change that may restore quorum has none.
-fn needs_root_role(view: &View<Desired>, state: &ClusterState<'_>, plan: &Plan) -> Option<String> {
+fn needs_root_role(
+    view: &View<Desired>,
+    state: &ClusterState<'_>,
+    plan: &UpdateForecast,
+) -> Option<String> {
     if state.members().is_none() {
         // Some releases report even their health only to that role, and then every disruptive step
         // is blocked.
@@ -142,68 +146,22 @@ fn needs_root_role(view: &View<Desired>, state: &ClusterState<'_>, plan: &Plan) 
         | Step::ClaimCreation { .. }
         | Step::MoveLeader { .. } => false,
     };
-    StageWalks::of(&permitted).steps.into_iter().find(needs_role).map(|step| step.to_string())
+    UpdateForecast::of(&permitted).steps.into_iter().find(needs_role).map(|step| step.to_string())
 }
 
-/// Refuses to add a member while etcd would answer "unhealthy cluster" (`mayAddMember` in
-/// `etcdserver/server.go`).
-fn check_joins(state: &ClusterState<'_>, plan: &Plan, diagnostics: &mut Diagnostics) {
-    if state.members().is_none() {
-        return;
-    }
-    let healthy = state.healthy_nodes();
-    let newest = healthy.filter_map(|key| state.version(key)).max();
-    let strict = newest.filter(needs_all_voters);
-    let mut voters = state.voters().clone();
-    // An apply removes all members that have lost their data before it adds one.
-    for step in &plan.steps {
-        if matches!(step, Step::RemoveMember { why: Removal::Lost, .. }) {
-            voters.apply(step);
-        }
-    }
-    for step in &plan.steps {
-        let Step::AddLearner { node } = step else {
-            voters.apply(step);
-            continue;
-        };
-        let healthy = voters.healthy();
-        let total = voters.total();
-        let needed = voters.needed_to_add(strict.as_ref());
-        if healthy >= needed {
-            continue;
-        }
-        let rule = strict.map_or_else(
-            || {
-                format!(
-                    "etcd adds a member only while {needed} are healthy, which is a quorum of the \
-                     larger cluster"
-                )
-            },
-            |version| format!("etcd {version} adds a member only while all are healthy"),
-        );
-        let reasons = voters.unhealthy().map(|key| why_not_healthy(state, key));
-        let facts: Vec<String> = std::iter::once(rule).chain(reasons).collect();
-        diagnostics
-            .error(
-                NODES.key(node.as_str()),
-                format!(
-                    "Cluster {}: too many members are down to add {}",
-                    state.desired.name,
-                    state.desired.label(node)
-                ),
-                format!(
-                    "{healthy} of {total} voting members are known to be healthy, and {}. Nothing \
-                     was changed.",
-                    facts.join("; ")
-                ),
-            )
-            .hint(
-                "Bring the unhealthy members back first. If a host is permanently lost, remove its \
-                 node or give it another host. Replace several lost hosts under new node keys, so \
-                 that all of them leave first.",
-            );
-        return;
-    }
+fn refuse_join(view: &View<Desired>, RefusedJoin { node, why }: &RefusedJoin) -> Diagnostic {
+    let desired = &view.desired;
+    let summary = format!(
+        "Cluster {}: too many members are down to add {}",
+        desired.name,
+        desired.label(node)
+    );
+    let hint = "Bring the unhealthy members back first. If a host is permanently lost, remove its \
+                node or give it another host. Replace several lost hosts under new node keys, so \
+                that all of them leave first.";
+    Diagnostic::error(summary, format!("{why}. Nothing was changed."))
+        .with_hint(hint)
+        .at(NODES.key(node.as_str()))
 }
 
 /// Warns where a step leaves no fault tolerance although a healthy cluster of this size would have

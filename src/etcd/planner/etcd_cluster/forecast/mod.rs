@@ -1,8 +1,10 @@
-//! Forecasts an apply, using the same tables as the apply itself, and checks the steps.
+//! Forecasts an apply, by running its loop on expected facts, and checks the steps.
 
+pub(crate) mod audit;
 mod checks;
-pub(crate) mod projection;
-mod stages;
+pub(crate) mod expect;
+pub(crate) mod first_facts;
+pub(crate) mod stages;
 
 use model::{Diagnostic, Severity};
 
@@ -10,7 +12,7 @@ use crate::{
     etcd_cluster::{
         blocker::{Blocker, sentences},
         change::Desired,
-        forecast::stages::StageWalks,
+        forecast::stages::UpdateForecast,
         phases::transitions::move_nodes,
         preflight::hosts::unapplied::not_applied_except,
         spec::config::Config,
@@ -28,14 +30,17 @@ pub(crate) fn forecast(view: &View<Desired>) -> Forecast {
         return forecast;
     }
     let mut announced = Vec::new();
-    for update in &move_nodes::views(view) {
-        let mut stages = StageWalks::of(update);
-        // Each update is forecast without the earlier ones. After one that replaces a member, the
-        // checks would still count that member as down.
-        let has_joined = announced.iter().any(|step| matches!(step, Step::AddLearner { .. }));
-        if !has_joined && !forecast.diagnostics.has_errors() {
+    // Any member may lead by the time of the apply.
+    let (observed, known) = (view.observed.without_leader(), view.known.without_leader());
+    let configured = View { observed, known, ..view.clone() };
+    let mut updates = move_nodes::Updates::of(&configured);
+    let mut reached = None;
+    while let Some(update) = &updates.next(reached.take()) {
+        let mut stages = UpdateForecast::of(update);
+        if !forecast.diagnostics.has_errors() {
             checks::refuse(update, &stages, &mut forecast.diagnostics);
         }
+        reached = stages.facts.take();
         if let Some(Diagnostic { cause: why, hint, .. }) = stages.no_version_path {
             let summary = format!("Cannot change to etcd {} now", view.desired.version);
             let detail = format!("{why}. Nothing is changed until then.");

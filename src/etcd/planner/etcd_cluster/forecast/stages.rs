@@ -1,29 +1,28 @@
-//! Follows the stages of one update as an apply would, on expected facts instead of observed ones.
+//! Runs the stages and the waves of one update as an apply would, on [expected](super::expect)
+//! facts instead of observed ones.
 
 use model::Diagnostic;
 
 use crate::{
+    consent::Consent,
     etcd_cluster::{
-        blocker::Blocker,
+        apply::run::Run,
+        blocker::{Blocker, Location, Obstacle},
         change::Desired,
-        forecast::projection::{
-            converged, converging_nodes, forecast_facts, reconnected, rejected, serving,
+        forecast::{
+            expect::{expect, without_assumed_id},
+            first_facts,
         },
         phases::{
-            draft::Ca,
             guards::detect_split_brain::before_full_restart,
-            join_after_quorum,
             members::remove_members::growth,
-            plan::{plan_with, stages},
-            transitions::{
-                rotate_ca::may_have_unobserved_members,
-                stage::{Halt, Next, Progress, Task},
-            },
+            plan::stages,
+            transitions::stage::{Halt, Next, Progress, Task},
         },
         plan::Plan,
         state::{
-            cluster::ClusterState,
-            inputs::membership::{Standing, standing},
+            cluster::ClusterState, inputs::voters::needs_all_voters, revocation::deferral,
+            status::why_not_healthy,
         },
         step::{Step, summary},
     },
@@ -32,56 +31,44 @@ use crate::{
     observation::observed::Observed,
 };
 
-/// The walks of the phase table for all stages of one update.
+/// No stage has this many waves for each node, unless its steps undo each other.
+const MAX_WAVES_PER_NODE: usize = 50;
+
+/// What an update is expected to do.
 #[derive(Default)]
-pub(crate) struct StageWalks {
-    /// The steps of all stages.
+pub(crate) struct UpdateForecast {
     pub(crate) steps: Vec<Step>,
     /// The lines of `change_plan`: the steps, and the notes between them.
     pub(crate) lines: Vec<String>,
-    /// What blocks the first stage that is blocked.
+    /// What keeps the update from going on after its steps.
     pub(crate) blocked: Vec<Blocker>,
-    /// Each walk of the phase table, in order.
-    pub(crate) walks: Vec<Walk>,
+    /// The first learner that etcd would not add.
+    pub(crate) refused_join: Option<RefusedJoin>,
     /// Why the desired version cannot be reached.
     pub(crate) no_version_path: Option<Diagnostic>,
+    /// The facts after the last step; `None` before the first stage.
+    pub(crate) facts: Option<Observed>,
     /// The summary of a scale-up and its new nodes, until the first of them joins.
     scale_up: Option<(String, Vec<NodeKey>)>,
 }
 
-/// The plan for one stage, and the facts that it starts from.
-pub(crate) struct Walk {
-    stage: Desired,
-    facts: Observed,
-    pub(crate) plan: Plan,
+pub(crate) struct RefusedJoin {
+    pub(crate) node: NodeKey,
+    pub(crate) why: String,
 }
 
-impl Walk {
-    pub(crate) fn state(&self) -> ClusterState<'_> {
-        ClusterState::new(&self.stage, &self.facts)
-    }
-}
-
-impl StageWalks {
+impl UpdateForecast {
     pub(crate) fn of(view: &View<Desired>) -> Self {
-        let mut forecast = Self::default();
+        let mut forecast = Self { scale_up: scale_up(view), ..Self::default() };
         let mut stages = stages(&view.desired);
-        forecast.scale_up = view.before.as_ref().and_then(|before| {
-            let keys = view.desired.nodes.keys();
-            let new = keys.filter(|key| !before.nodes.contains_key(*key));
-            let summary = growth(before, &ClusterState::new(&view.desired, &view.observed))?;
-            Some((summary, new.cloned().collect()))
-        });
-        // The last configuration that the cluster was brought to, and the facts expected then.
-        let mut reached: Option<(Desired, Observed)> = None;
-        loop {
-            let progress = Progress {
-                view,
-                observed: reached.as_ref().map_or(&view.observed, |(_, facts)| facts),
-                is_creation: false,
-                consent: None,
-            };
-            let stage = match stages.advance(&progress) {
+        let mut run = Run::new(Observed::default(), Some(Consent::default()));
+        let mut awaits_next_ca = view.desired.change.former_issuer.is_some();
+        // The apply does not reconsider this once it has repaired a member.
+        let restarts = deferral(&ClusterState::new(&view.desired, &view.observed)).is_none();
+        while forecast.blocked.is_empty() {
+            let observed = forecast.facts.as_ref().unwrap_or(&view.observed);
+            let progress = Progress { view, observed, is_creation: false, consent: None };
+            let mut stage = match stages.advance(&progress) {
                 Some(Next::Task(Task::Converge(target))) => target.desired,
                 Some(Next::Note(line)) => {
                     forecast.lines.push(line);
@@ -92,104 +79,76 @@ impl StageWalks {
                 Some(Next::Task(_) | Next::Halt(Halt::Refused(_) | Halt::Blocked(_))) => continue,
                 Some(Next::Halt(Halt::NoVersionPath(refusal))) => {
                     forecast.no_version_path = Some(refusal);
-                    return forecast;
+                    break;
                 }
-                None => return forecast,
+                None => break,
             };
-            let facts = match reached.take() {
-                // This stage only waits for the version to settle.
-                Some((previous, expected)) if previous == stage => expected,
-                Some((_, expected)) => {
-                    forecast.walk(&stage, &expected);
-                    expected
+            stage.change.restarts_for_revocation = Some(restarts);
+            let facts = forecast.facts.take();
+            let mut facts = facts.unwrap_or_else(|| first_facts::of_update(view, &stage));
+            if awaits_next_ca && !stage.has_outgoing_issuer() {
+                awaits_next_ca = false;
+                if stage.restarts_together()
+                    && let Some(blocker) = before_full_restart(&ClusterState::new(&stage, &facts))
+                {
+                    forecast.blocked.push(blocker);
+                    break;
                 }
-                None => {
-                    let refreshed = forecast_facts(view);
-                    forecast.walk_first(&stage, &refreshed);
-                    refreshed
-                }
-            };
-            let expected = converged(&stage, &facts, &converging_nodes(&stage, &facts));
-            reached = Some((stage, expected));
+                facts = first_facts::with_next_ca(&stage, facts);
+            }
+            run = Run::new(Observed::default(), Some(Consent::default())).after(&run);
+            let plan = forecast.converge(&stage, facts, &mut run);
+            forecast.add(plan);
         }
+        forecast
     }
 
-    /// Adds the steps that the phase table plans for a stage.
-    fn walk(&mut self, stage: &Desired, facts: &Observed) {
-        let mut plan = plan_with(stage, facts, Ca::of(stage));
-        // The expected facts do not model what these steps install, so the table would plan them in
-        // every stage.
-        let is_repeated = |step: &Step| prepares_host(step) || matches!(step, Step::Revoke { .. });
-        plan.steps.retain(|step| !(is_repeated(step) && self.steps.contains(step)));
-        if self.blocked.is_empty() {
-            self.blocked.clone_from(&plan.blocked);
-        }
-        self.add(plan.steps.clone());
-        self.walks.push(Walk { stage: stage.clone(), facts: facts.clone(), plan });
-    }
-
-    /// Like [`Self::walk`], for the facts of the refresh. In a CA rotation the apply queries
-    /// members with other credentials.
-    fn walk_first(&mut self, stage: &Desired, facts: &Observed) {
-        if stage.restarts_together() {
-            if let Some(blocker) = before_full_restart(&ClusterState::new(stage, facts)) {
-                self.blocked.push(blocker);
-                return;
-            }
-            self.walk(stage, &rejected(stage, facts));
-            // The table stops at that restart. Members without data rejoin after it.
-            let is_restarted = |key: &&NodeKey| {
-                facts.has_data(stage, key)
-                    && matches!(standing(stage, facts, key), Standing::Voter(_) | Standing::Unknown)
+    /// Takes the waves of one stage, until no step is left.
+    pub(crate) fn converge(&mut self, stage: &Desired, mut facts: Observed, run: &mut Run) -> Plan {
+        let mut steps = Vec::new();
+        let mut previous = Vec::new();
+        let had_quorum = facts.members().is_some();
+        let mut waves_left = MAX_WAVES_PER_NODE * (stage.nodes.len() + stage.change.former.len());
+        let blocked = loop {
+            let plan = match run.forecast(stage, &facts) {
+                Ok(plan) => plan,
+                Err(refusal) => break vec![Blocker::Unpredictable { why: refusal.cause }],
             };
-            let restarted: Vec<&NodeKey> = stage.nodes.keys().filter(is_restarted).collect();
-            if !restarted.is_empty() && self.blocked.is_empty() {
-                let expected = converged(stage, facts, &restarted);
-                let removals = unlisted_removals(&ClusterState::new(stage, facts));
-                if !removals.is_empty() {
-                    self.add_missing(stage, &expected, |step| !step.ends_wave());
-                    self.add(removals);
-                }
-                self.add_missing(stage, &expected, |_| true);
+            let wave = with_its_wait(&plan);
+            let Some(first) = wave.first() else { break plan.blocked };
+            if wave == previous || waves_left == 0 {
+                let why = format!("\"{first}\" is not expected to have its effect");
+                break vec![Blocker::Unpredictable { why }];
             }
-        } else {
-            self.walk(stage, facts);
-            // The table stops at a removal while there is no member list. The member list is
-            // available again after the reconnection.
-            if let [Blocker::UnsafeRemoval { .. }] = self.blocked[..]
-                && let Some(expected) = reconnected(stage, facts)
+            if let Step::AddLearner { node } = first
+                && let Some(why) = too_few_to_add(&ClusterState::new(stage, &facts))
             {
-                self.blocked.clear();
-                self.walk(stage, &expected);
+                if had_quorum {
+                    let node = node.clone();
+                    self.refused_join.get_or_insert(RefusedJoin { node, why });
+                } else {
+                    // A refusal would keep the apply from restoring the quorum.
+                    let is_removal = |step: &Step| {
+                        matches!(step, Step::RemoveMember { .. }) && step.node() == Some(node)
+                    };
+                    steps.truncate(steps.iter().position(is_removal).unwrap_or(steps.len()));
+                    let (node, why) = (Location::of(stage, node), Obstacle::Diagnosed(why));
+                    break vec![Blocker::CannotJoin { node, why }];
+                }
             }
-        }
-        if may_have_unobserved_members(&ClusterState::new(stage, facts)) {
-            self.blocked.retain(applies_with_unobserved_members);
-            let all = serving(stage, facts, &converging_nodes(stage, facts));
-            self.add_missing(stage, &all, |step| matches!(step, Step::RestartMember { .. }));
-        }
-    }
-
-    /// Adds the selected steps that the table plans for these facts, unless they are announced
-    /// already.
-    fn add_missing(&mut self, stage: &Desired, facts: &Observed, is_selected: fn(&Step) -> bool) {
-        let mut steps = plan_with(stage, facts, Ca::Available).steps;
-        steps.retain(|step| is_selected(step) && !self.covers(step));
-        self.add(steps);
-    }
-
-    /// Whether a step was announced, with no more than its fault tolerance.
-    fn covers(&self, step: &Step) -> bool {
-        let Some(needed) = step.grant() else {
-            return self.steps.contains(step);
+            for step in &wave {
+                facts = expect(stage, step, facts);
+                run.complete(step);
+                steps.push(without_assumed_id(step.clone()));
+            }
+            previous = wave;
+            waves_left -= 1;
         };
-        let mut granted = self.steps.iter().filter_map(Step::grant);
-        granted.any(|grant| {
-            grant.disruption == needed.disruption && grant.tolerance <= needed.tolerance
-        })
+        self.facts = Some(facts);
+        Plan { steps, blocked }
     }
 
-    fn add(&mut self, steps: Vec<Step>) {
+    fn add(&mut self, Plan { steps, blocked }: Plan) {
         let first_join = self.scale_up.as_ref().and_then(|(_, new)| {
             steps
                 .iter()
@@ -204,37 +163,52 @@ impl StageWalks {
         }
         self.lines.extend(summary::lines(after));
         self.steps.extend(steps);
+        self.blocked = blocked;
     }
 }
 
-/// The removals of members without data, if there is no member list with their IDs.
-fn unlisted_removals(state: &ClusterState<'_>) -> Vec<Step> {
-    if state.members().is_some() {
-        return Vec::new();
+/// The first wave, and the wait that follows its step. The apply usually finds that it is over.
+pub(super) fn with_its_wait(plan: &Plan) -> Vec<Step> {
+    match &plan.steps[..] {
+        [step, wait @ Step::AwaitHealthy { .. }, ..] if step.ends_wave() => {
+            vec![step.clone(), wait.clone()]
+        }
+        _ => plan.wave(),
     }
-    let is_lost = |key: &&NodeKey| state.host(key).is_some() && !state.has_data(key);
-    let lost: Vec<&NodeKey> = state.nodes().filter(is_lost).collect();
-    join_after_quorum::removals(state, &lost)
 }
 
-/// Whether a blocker also stops an apply that finds more healthy members than the refresh did.
-fn applies_with_unobserved_members(blocker: &Blocker) -> bool {
-    matches!(
-        blocker,
-        Blocker::SplitBrain(_)
-            | Blocker::CannotJoin { .. }
-            | Blocker::PortConflict { .. }
-            | Blocker::PeerPortRejected { .. }
-            | Blocker::WrongMachine { .. }
-    )
+/// Why etcd would answer "unhealthy cluster" to a new member (`mayAddMember` in
+/// `etcdserver/server.go`).
+fn too_few_to_add(state: &ClusterState<'_>) -> Option<String> {
+    let newest = state.healthy_nodes().filter_map(|key| state.version(key)).max();
+    let strict = newest.filter(needs_all_voters);
+    let voters = state.voters();
+    let (healthy, total) = (voters.healthy(), voters.total());
+    let needed = voters.needed_to_add(strict.as_ref());
+    if healthy >= needed {
+        return None;
+    }
+    let rule = match strict {
+        Some(version) => format!("etcd {version} adds a member only while all are healthy"),
+        None => format!(
+            "etcd adds a member only while {needed} are healthy, which is a quorum of the larger \
+             cluster"
+        ),
+    };
+    let reasons = voters.unhealthy().map(|key| why_not_healthy(state, key));
+    let reasons: Vec<String> = std::iter::once(rule).chain(reasons).collect();
+    Some(format!(
+        "{healthy} of {total} voting members are known to be healthy, and {}",
+        reasons.join("; ")
+    ))
 }
 
-/// Whether a step only installs something on a host. Files are an exception, because each stage
-/// renders its own.
-fn prepares_host(step: &Step) -> bool {
-    !step.ends_wave() && !matches!(step, Step::WriteFiles { .. })
+fn scale_up(view: &View<Desired>) -> Option<(String, Vec<NodeKey>)> {
+    let before = view.before.as_ref()?;
+    let summary = growth(before, &ClusterState::new(&view.desired, &view.observed))?;
+    let new = view.desired.nodes.keys().filter(|key| !before.nodes.contains_key(*key));
+    Some((summary, new.cloned().collect()))
 }
 
 #[cfg(test)]
-#[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
 mod tests;

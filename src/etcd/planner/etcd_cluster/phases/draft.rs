@@ -5,7 +5,6 @@ use std::rc::Rc;
 use crate::{
     etcd_cluster::{
         blocker::Blocker,
-        change::Desired,
         findings::{Findings, Remedy},
         plan::Plan,
         state::cluster::ClusterState,
@@ -22,13 +21,6 @@ pub(crate) enum Ca {
     Unavailable,
 }
 
-impl Ca {
-    /// The CA that a cluster is leaving is never asked to sign, because it may be lost.
-    pub(crate) fn of(desired: &Desired) -> Self {
-        if desired.has_outgoing_issuer() { Self::Unavailable } else { Self::Available }
-    }
-}
-
 /// Which phases are planned after a gate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Flow {
@@ -38,7 +30,7 @@ pub(crate) enum Flow {
     Stop,
 }
 
-/// The steps and blockers so far, and the state that those steps lead to.
+/// The steps and blockers so far.
 pub(crate) struct Draft<'a> {
     plan: Plan,
     state: ClusterState<'a>,
@@ -51,18 +43,14 @@ impl<'a> Draft<'a> {
         Self { plan: Plan::default(), findings: find(&state, ca), state, ca }
     }
 
-    /// The state that is expected after all steps so far.
-    pub(crate) fn state(&self) -> &ClusterState<'a> {
-        &self.state
+    /// Whether a step ends the wave. What follows depends on its effects.
+    pub(crate) fn has_ended_wave(&self) -> bool {
+        self.plan.steps.iter().any(Step::ends_wave)
     }
 
     /// Whether no phase has planned a step yet.
     pub(crate) fn is_empty(&self) -> bool {
         self.plan.steps.is_empty()
-    }
-
-    pub(crate) fn steps(&self) -> &[Step] {
-        &self.plan.steps
     }
 
     pub(crate) fn findings(&self) -> Rc<Findings<'a>> {
@@ -73,10 +61,9 @@ impl<'a> Draft<'a> {
         self.ca
     }
 
-    /// Appends a step, with the fault tolerance that is left when it runs.
+    /// Appends a step, with the fault tolerance that the voters leave.
     pub(crate) fn push(&mut self, step: Step) {
         let step = self.state.voters().with_remaining_tolerance(step);
-        self.state = self.state.after(&step);
         self.plan.steps.push(step);
     }
 
@@ -104,11 +91,6 @@ impl<'a> Draft<'a> {
         let before = self.plan.blocked.len();
         self.plan.blocked.extend(blockers);
         if self.plan.blocked.len() > before { Flow::Stop } else { Flow::Continue }
-    }
-
-    /// Derives the findings again, from the state after the steps so far.
-    pub(crate) fn refresh_findings(&mut self) {
-        self.findings = find(&self.state, self.ca);
     }
 
     /// Hides findings from the later phases.

@@ -2,7 +2,6 @@
 
 pub(crate) mod draft;
 pub(crate) mod guards;
-pub(crate) mod join_after_quorum;
 pub(crate) mod members;
 pub(crate) mod migrate;
 pub(crate) mod operation;

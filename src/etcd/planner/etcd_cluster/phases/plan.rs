@@ -14,7 +14,7 @@ use crate::{
     observation::observed::Observed,
 };
 
-/// Steps from `observed` to `desired`, in order; empty when nothing is left to do.
+/// The next steps from `observed` to `desired`, in order; empty when nothing is left to do.
 pub fn plan(desired: &Desired, observed: &Observed) -> Plan {
     plan_with(desired, observed, Ca::Available)
 }
@@ -29,13 +29,13 @@ pub(crate) fn plan_with(desired: &Desired, observed: &Observed, ca: Ca) -> Plan 
     if ca == Ca::Unavailable && !state.is_bootstrapped() {
         return Plan::default();
     }
-    let mut draft = Draft::new(state, ca);
+    let mut draft = Draft::new(state.clone(), ca);
     let phases = match desired.change.operation {
         Some(_) => OPERATION,
         None => PHASES,
     };
-    if walk(phases, &mut draft) == Flow::RepairsOnly {
-        walk(REPAIRS, &mut draft);
+    if walk(phases, &state, &mut draft) == Flow::RepairsOnly {
+        walk(REPAIRS, &state, &mut draft);
     }
     draft.finish()
 }
@@ -47,17 +47,19 @@ pub(crate) fn stages(desired: &Desired) -> Stages {
     first.into_iter().collect()
 }
 
-fn walk(phases: &[Phase], draft: &mut Draft<'_>) -> Flow {
+fn walk(phases: &[Phase], state: &ClusterState<'_>, draft: &mut Draft<'_>) -> Flow {
     for phase in phases {
-        let state = draft.state().clone();
+        if draft.has_ended_wave() {
+            return Flow::Stop;
+        }
         let applies = |when: &When| match when {
             When::Always => true,
             When::Creation => !state.is_bootstrapped(),
             When::Existing => state.is_bootstrapped(),
         };
         match phase {
-            Phase::Steps(when, append) if applies(when) => append(&state, draft),
-            Phase::Gate(when, decide) if applies(when) => match decide(&state, draft) {
+            Phase::Steps(when, append) if applies(when) => append(state, draft),
+            Phase::Gate(when, decide) if applies(when) => match decide(state, draft) {
                 Flow::Continue => {}
                 flow => return flow,
             },

@@ -18,7 +18,7 @@ use crate::{
         state::{
             cluster::ClusterState,
             network::peer_urls::{is_renamed, must_start_at_old_address},
-            safety::may_disrupt_now,
+            safety::may_disrupt,
         },
         step::Step,
     },
@@ -71,14 +71,6 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
             write_files(key, plan);
         }
     }
-}
-
-/// Prepares an empty host, which [`skip_futile_repairs`] leaves alone until there is a quorum.
-pub(crate) fn after_quorum(state: &ClusterState<'_>, key: &NodeKey, draft: &mut Draft<'_>) {
-    let mut preparation = Draft::new(state.clone(), draft.ca());
-    preparation.retain_findings(|node, _| node == key);
-    plan(state, &mut preparation);
-    draft.extend(preparation.finish().steps);
 }
 
 /// Installs what the selected hosts lack for a restore. The restore starts all members, so no
@@ -189,6 +181,6 @@ fn defers_files(state: &ClusterState<'_>, findings: &Findings<'_>, key: &NodeKey
     // The only stopped member starts with the new files, because the old ones may be why it
     // stopped.
 
-    let is_down = !state.is_up(key) && may_disrupt_now(state, key).is_ok();
+    let is_down = !state.is_up(key) && may_disrupt(state, key).is_ok();
     !is_proven && !is_broken && !is_down && !has_ownership_mismatch(state, key)
 }

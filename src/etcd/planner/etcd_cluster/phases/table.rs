@@ -3,13 +3,12 @@
 use crate::etcd_cluster::phases::{
     draft::{Phase, When},
     guards::{check_ports, detect_split_brain, verify_hosts},
-    join_after_quorum,
     members::{
         bootstrap, join_members, move_data, reconnect, remove_members, restart_all, revoke,
         start_members, update_peer_urls,
     },
     migrate, operation, prepare_hosts,
-    recovery::{compact, defragment_recovered, disarm_alarm, repair_corruption, restore},
+    recovery::{compact, disarm_alarm, repair_corruption, restore},
     restarts::{prepare_upgrade, restart_on_request, rolling_restart},
     take_over,
     transitions::{
@@ -30,10 +29,10 @@ pub(crate) const TRANSITIONS: &[Transition] = &[
 
 /// The phases that bring a cluster to one configuration.
 ///
-/// Each phase appends its steps to the plan, and sees the state that the steps before it lead to.
-/// The forecast lists all steps. An apply runs only the first wave, observes the cluster, and walks
-/// the table again, so a phase runs only when the phases above it have nothing left to do. A gate
-/// can also keep the phases below it out of the plan.
+/// A walk ends with the first phase that plans a step after which the cluster is observed again. An
+/// apply and its forecast take the first wave and walk the table again, so a phase runs only when
+/// the phases above it have nothing left to do. A gate can also keep the phases below it out of the
+/// plan.
 #[rustfmt::skip]
 pub(crate) const PHASES: &[Phase] = &[
     // A destroy during a migration only takes the new members out of the member list.
@@ -93,17 +92,13 @@ pub(crate) const PHASES: &[Phase] = &[
     Phase::Steps(When::Existing, start_members::plan),
     Phase::Steps(When::Existing, rolling_restart::learners),
     Phase::Steps(When::Existing, rolling_restart::before_joins),
-    Phase::Steps(When::Existing, join_after_quorum::plan),
     Phase::Steps(When::Existing, join_members::plan),
-    Phase::Steps(When::Existing, remove_members::live),
+    Phase::Steps(When::Existing, remove_members::report_live),
 
     // One voter at a time, while the others are a quorum: unhealthy members first, the leader last.
     Phase::Steps(When::Existing, rolling_restart::voters),
-    Phase::Steps(When::Existing, defragment_recovered::plan),
     Phase::Steps(When::Existing, disarm_alarm::plan),
     Phase::Steps(When::Existing, move_data::plan),
-    // Again, for a stopped member that has moved instead of starting.
-    Phase::Steps(When::Existing, defragment_recovered::plan),
 
     // After all changes of the member list, none of which waits for it.
     Phase::Steps(When::Existing, revoke::plan),
@@ -136,7 +131,6 @@ pub(crate) const OPERATION: &[Phase] = &[
     Phase::Steps(When::Existing, start_members::plan),
     Phase::Steps(When::Existing, rolling_restart::voters),
 
-    // Last, because it derives the findings again.
     Phase::Steps(When::Existing, compact::plan),
 ];
 

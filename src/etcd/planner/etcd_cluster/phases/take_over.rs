@@ -104,7 +104,7 @@ fn take_over_members(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         state.nodes().filter_map(|key| Some((key, state.origin(key)?))).collect();
     left.sort_by_key(|(key, _)| (state.leads(key), state.is_healthy(key), *key));
     for (key, origin) in left {
-        if let Err(reason) = may_disrupt(plan.state(), key) {
+        if let Err(reason) = may_disrupt(state, key) {
             plan.block(Blocker::UnsafeTakeover { node: Location::of(state.desired, key), reason });
             continue;
         }

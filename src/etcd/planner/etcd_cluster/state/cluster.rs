@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use formats::etcd::{alarm::Alarm, quorum::Quorum};
+use formats::etcd::quorum::Quorum;
 use semver::Version;
 
 use crate::{
@@ -16,7 +16,7 @@ use crate::{
             versions::{change_format, running},
             voters::Voters,
         },
-        step::{Removal, Step},
+        step::Step,
     },
     lifecycle::{
         leave::{self, AsOf},
@@ -36,7 +36,7 @@ struct Member {
     version: Option<Version>,
 }
 
-/// A cluster as it was observed, or as a sequence of steps is expected to leave it. Cheap to clone.
+/// A cluster as it was observed. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct ClusterState<'a> {
     pub(crate) desired: &'a Desired,
@@ -48,8 +48,6 @@ pub struct ClusterState<'a> {
     quorum: Quorum,
     voters: Voters,
     format_change: Option<Step>,
-    /// Nodes whose members earlier steps of the plan wait for. Empty in an observed state.
-    recovering: BTreeSet<NodeKey>,
 }
 
 impl<'a> ClusterState<'a> {
@@ -97,56 +95,6 @@ impl<'a> ClusterState<'a> {
             quorum: Quorum::of(voters.unwrap_or(desired.nodes.len()).max(1)),
             voters: Voters::observed(desired, observed),
             format_change: change_format(desired, observed),
-            recovering: BTreeSet::new(),
-        }
-    }
-
-    /// The state that is expected once `step` has succeeded.
-    ///
-    /// Only the forecast depends on it. Every step that changes the state ends its wave, and an
-    /// apply observes the cluster again before the next one.
-    pub(crate) fn after(&self, step: &Step) -> Self {
-        let mut next = match step {
-            // A join adds no entry to the list, because the ID is not known yet. So the member that
-            // it replaces keeps its entry too, and the number of voters stays right.
-            Step::RetireMember { .. } if !self.recovering.is_empty() => self.clone(),
-            Step::RetireMember { member_id, .. }
-            | Step::RemoveMember { member_id: Some(member_id), why: Removal::Corrupt, .. } => {
-                self.with_facts(self.observed.without_members(|id| id == *member_id))
-            }
-            Step::DisarmCorrupt { .. } => {
-                let mut observed = Observed::clone(&self.observed);
-                for etcd in observed.responses_mut() {
-                    etcd.alarms.retain(|(_, kind)| *kind != Alarm::Corrupt);
-                }
-                self.with_facts(observed)
-            }
-            // How much space a compaction frees is unknown. Assuming that it is enough makes the
-            // plan announce the defragmentations.
-            Step::Compact { .. } => {
-                let mut observed = Observed::clone(&self.observed);
-                for etcd in observed.responses_mut() {
-                    etcd.has_history = false;
-                    etcd.database_used_bytes = 1;
-                }
-                self.with_facts(observed)
-            }
-            _ => self.clone(),
-        };
-        match step {
-            Step::AwaitHealthy { nodes } => next.recovering.extend(nodes.iter().cloned()),
-            Step::PromoteLearner { node, .. } => next.recovering.extend([node.clone()]),
-            _ => {}
-        }
-        next.voters.apply(step);
-        next
-    }
-
-    fn with_facts(&self, observed: Observed) -> Self {
-        Self {
-            voters: self.voters.clone(),
-            recovering: self.recovering.clone(),
-            ..Self::derive(self.desired, &Arc::new(observed))
         }
     }
 
@@ -255,9 +203,5 @@ impl<'a> ClusterState<'a> {
 
     pub(crate) fn voters(&self) -> &Voters {
         &self.voters
-    }
-
-    pub(crate) fn recovering(&self) -> &BTreeSet<NodeKey> {
-        &self.recovering
     }
 }

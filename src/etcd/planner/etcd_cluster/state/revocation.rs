@@ -43,14 +43,6 @@ fn holders<'a>(state: &ClusterState<'a>) -> Holders<'a> {
     state.nodes().map(|key| (key, current(state, key))).collect()
 }
 
-/// Whether a node has had a key that is no longer on its host.
-pub(crate) fn has_lost_key(state: &ClusterState<'_>, key: &NodeKey) -> bool {
-    let present = state.host(key).into_iter().flat_map(|host| host.certificates.values());
-    let present: Vec<Holding> = present.filter_map(|fact| Holding::of(key, fact)).collect();
-    let mut earlier = state.holdings().iter().filter(|holding| holding.node == *key);
-    earlier.any(|earlier| present.iter().all(|present| present.key != earlier.key))
-}
-
 /// The numbers of former members, and of keys that a member no longer has.
 fn withdrawn(state: &ClusterState<'_>) -> BTreeSet<Serial> {
     let have_all_left = state.members().is_some()

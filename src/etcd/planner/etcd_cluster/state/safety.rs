@@ -46,43 +46,28 @@ use crate::{
     observation::facts::EtcdFact,
 };
 
-/// Whether the member of `node` may be disrupted: now, or once the members that earlier steps wait
-/// for are healthy. Such steps end their waves, so an apply always decides this on a fresh
-/// observation.
+/// Whether the member of `node` may be disrupted.
 ///
 /// # Errors
 /// [`Unsafe`] with the reason, such as that the other healthy voters are no quorum.
 pub(crate) fn may_disrupt(state: &ClusterState<'_>, node: &NodeKey) -> Result<(), Unsafe> {
-    match may_disrupt_now(state, node) {
-        Err(_) if may_disrupt_later(state, node) => Ok(()),
-        verdict => verdict,
-    }
-}
-
-fn may_disrupt_later(state: &ClusterState<'_>, node: &NodeKey) -> bool {
-    !state.recovering().is_empty()
-        && check_quorum_without(state, node, state.recovering()).is_ok()
-        && check_single_leader(state).is_ok()
-}
-
-/// Like [`may_disrupt`], but based on the observation alone.
-pub(crate) fn may_disrupt_now(state: &ClusterState<'_>, node: &NodeKey) -> Result<(), Unsafe> {
     let own = state.response(node);
     if let Some(why) = own.filter(|etcd| !etcd.reachable).and_then(|etcd| etcd.permission.error()) {
         // The member denies health checks, so its return could not be observed.
         return Err(Unsafe::Unanswered { why: why.to_owned() });
     }
-    check_quorum_without(state, node, &BTreeSet::new())?;
+    check_quorum_without(state, node, &[])?;
     if state.quorum().voters() > 1 {
         check_member_list_known(state)?;
     }
     check_single_leader(state)
 }
 
-fn check_quorum_without(
+/// Whether the others are a quorum without `node`, if the members of `recovering` become healthy.
+pub(crate) fn check_quorum_without(
     state: &ClusterState<'_>,
     node: &NodeKey,
-    recovering: &BTreeSet<NodeKey>,
+    recovering: &[NodeKey],
 ) -> Result<(), Unsafe> {
     let voters = state.quorum().voters();
     let others = state.nodes().filter(|key| *key != node);

@@ -2,6 +2,7 @@
 
 use crate::{
     host::{
+        expected::Access,
         item::Item,
         managed::{Managed, deleted},
         permissions::{PUBLIC, directory_drift, exposed},
@@ -197,6 +198,21 @@ impl Entry {
             _ => false,
         };
         is_pending.then_some(Cause::Pending)
+    }
+
+    /// Makes the facts of a host satisfy the rule, for an entry without an item.
+    pub(super) fn expect(&self, host: &mut HostFacts, owner: &str) {
+        let (kind, target) = match &self.rule {
+            Rule::Custom | Rule::Absent => return,
+            Rule::Intact | Rule::Current | Rule::IntactIfCreated | Rule::Binary => {
+                (FileKind::File, "")
+            }
+            Rule::SharedDirectory | Rule::DataDirectory => (FileKind::Directory, ""),
+            Rule::NotDeleted => (FileKind::Link, ""),
+            Rule::LinkTo(target) => (FileKind::Link, target.as_str()),
+        };
+        let access = Access { user: &self.user, group: self.group, mode: self.mode };
+        target.clone_into(&mut host.expect_path(owner, &self.path, kind, access).link_target);
     }
 
     fn drift(&self, host: &HostFacts) -> Option<String> {

@@ -81,6 +81,13 @@ impl<Part: Copy + PartialEq> Layout<Part> {
         })
     }
 
+    /// Updates facts for a part whose paths another call than `Ensure` installs, such as binaries.
+    pub(crate) fn expect(&self, part: Part, host: &mut HostFacts) {
+        for entry in self.part(part) {
+            entry.expect(host, &self.owner);
+        }
+    }
+
     /// Each path of a part that differs on a host, with the reason.
     pub(crate) fn differences_by_path<'a>(
         &'a self,

@@ -26,8 +26,8 @@ use futures::future::{BoxFuture, OptionFuture, join};
 use host::proto::{EnsureRequest, maintain_request::Work as Maintenance};
 use planner::{
     etcd_cluster::{
-        ClusterState, Desired, Handover, InitialState, Note, Notes, Observed, Removal, Route, Run,
-        Step, may_hold_data, names, transient_fault,
+        Audit, ClusterState, Desired, Handover, InitialState, Note, Notes, Observed, Plan, Removal,
+        Route, Run, Step, Surprise, may_hold_data, names, transient_fault,
     },
     host::item::Item,
     name::NodeKey,
@@ -40,6 +40,7 @@ use runtime::{
 use semver::Version;
 use step_log::StepLog;
 use tokio::{sync::OnceCell, time::Instant};
+use tracing::{Level, debug, enabled};
 
 use crate::{
     etcd_cluster::{EtcdCluster, ca_firewalls, observe},
@@ -69,6 +70,7 @@ struct ClusterWork<'a> {
     /// What was known of certificates and revocations when the change began.
     certificates: Observed,
     run: Mutex<Run>,
+    audit: Mutex<Audit>,
     steps: StepLog<'a>,
     last_observed: Mutex<Observed>,
     notes: Mutex<Notes>,
@@ -107,6 +109,7 @@ impl<'a> ClusterWork<'a> {
                 .with_certificates_of(&job.view.known)
                 .with_certificates_of(&job.view.observed),
             run: Mutex::new(run),
+            audit: Mutex::default(),
             steps: StepLog::default(),
             awaited_version: None,
             is_version_reached: OnceCell::new(),
@@ -122,6 +125,18 @@ impl<'a> ClusterWork<'a> {
         };
         work.record_observation(observed.clone().with_certificates_of(&work.certificates));
         work
+    }
+
+    fn log_surprise(&self, observed: &Observed, plan: &Plan) {
+        if !enabled!(target: "forecast", Level::DEBUG) {
+            return;
+        }
+        let run = lock_ignoring_poison(&self.run);
+        let surprise =
+            lock_ignoring_poison(&self.audit).compare(&run, self.desired, observed, plan);
+        if let Some(Surprise { after, expected, blocked, observed }) = surprise {
+            debug!(target: "forecast", ?after, ?expected, ?blocked, ?observed, "unexpected wave");
+        }
     }
 
     /// Whether the cluster may already hold data.
@@ -219,6 +234,7 @@ impl Work for ClusterWork<'_> {
             {
                 return Err(error);
             }
+            self.log_surprise(&observed, &plan);
             lock_ignoring_poison(&self.run).follow(self.desired, &observed, &plan);
             self.record_observation(observed);
             self.steps.update_restart_total(&plan.steps);
@@ -281,7 +297,7 @@ impl Work for ClusterWork<'_> {
     }
 }
 
-/// Only steps of later waves lack their member's ID, and each wave is planned again.
+/// Only a forecast has steps without their member's ID.
 fn require_member_id(member_id: Option<u64>) -> Result<u64, HostError> {
     member_id.ok_or_else(|| HostError::NotYet("the member is not in the member list".to_owned()))
 }

@@ -11,8 +11,7 @@ use crate::{
         Run,
         change::Desired,
         delivery,
-        fixture::{desired, etcd_mut, file_mut, host_mut, key, lose, observed, stop},
-        plan,
+        fixture::{desired, etcd_mut, file_mut, host_mut, key, lose, observed, plan, stop},
         state::{cluster::ClusterState, revocation::required},
         step::Step,
     },
@@ -74,7 +73,7 @@ fn the_number_of_a_current_member_or_an_intermediate_is_never_required() {
     let steps = plan(&desired, &facts).steps;
     let is_reissue =
         |step: &Step| matches!(step, Step::IssueCertificate { node, .. } if *node == key("2"));
-    assert!(steps.len() == 3 && steps.iter().all(is_reissue), "{steps:?}");
+    assert!(steps.iter().take_while(|step| is_reissue(step)).count() == 3, "{steps:?}");
 }
 
 /// Members that were started without a CRL.

@@ -5,8 +5,8 @@ use super::*;
 use crate::{
     etcd_cluster::{
         fixture::{
-            bare, crash_loop, desired, host_mut, id, key, lose_data, observed, silence, stop,
-            without_quorum,
+            bare, crash_loop, desired, host_mut, id, key, lose, lose_data, observed, plan, silence,
+            stop, without_quorum,
         },
         phases::transitions::change_version::at_version,
         spec::restore::Restore,
@@ -21,8 +21,8 @@ fn running(members: usize, version: &str) -> Desired {
     desired(members).with(|next| next.version = Version::parse(version).expect("a version"))
 }
 
-fn forecast(before: &Desired, after: Desired, facts: Observed) -> StageWalks {
-    StageWalks::of(&View {
+fn forecast(before: &Desired, after: Desired, facts: Observed) -> UpdateForecast {
+    UpdateForecast::of(&View {
         before: Some(before.clone()),
         known: facts.clone(),
         ..View::of(after.with_previous(before), facts)
@@ -30,7 +30,7 @@ fn forecast(before: &Desired, after: Desired, facts: Observed) -> StageWalks {
 }
 
 /// The lines from the second version hop on.
-fn later_hops(forecast: &StageWalks) -> String {
+fn later_hops(forecast: &UpdateForecast) -> String {
     let lines = forecast.lines.iter().map(String::as_str);
     let lines = lines.skip_while(|line| !line.starts_with("continue to"));
     lines.collect::<Vec<_>>().join("\n")
@@ -94,11 +94,11 @@ fn a_later_hop_repeats_no_repair_and_no_restore() {
 #[test]
 fn the_expected_facts_plan_like_those_that_an_apply_leaves() {
     let (before, last) = (running(3, "3.5.35"), running(3, "3.7.3"));
-    let (hop, facts) = (at_version(&last, &Version::new(3, 6, 16)), observed(&before));
-    let expected = converged(&hop, &facts, &converging_nodes(&hop, &facts));
+    let hop = at_version(&last, &Version::new(3, 6, 16));
+    let expected = forecast(&before, hop.clone(), observed(&before).without_leader()).facts;
     assert_eq!(
-        plan_with(&last, &expected, Ca::Available),
-        plan_with(&last, &observed(&hop).without_leader(), Ca::Available)
+        plan(&last, &expected.expect("facts")),
+        plan(&last, &observed(&hop).without_leader())
     );
 }
 
@@ -210,16 +210,15 @@ fn a_member_that_kept_its_address_restarts_on_request_after_a_reconnection() {
 }
 
 #[test]
-fn a_removal_stays_blocked_if_the_member_list_cannot_be_inferred() {
+fn a_reconnection_announces_the_removals_that_follow_it() {
     let before = desired(5);
     let (after, mut facts) = readdressed_and_replaced(&before, &["1", "2", "3"]);
     lose_data(&before, &mut facts, "4");
     let forecast = forecast(&before, after, facts);
-    assert!(
-        matches!(forecast.blocked[..], [Blocker::UnsafeRemoval { .. }]),
-        "{:?}",
-        forecast.blocked
-    );
+    assert_eq!(forecast.blocked, []);
+    let lost = Step::RemoveMember { node: key("4"), member_id: None, why: Removal::Lost };
+    assert!(forecast.steps.contains(&lost), "{:?}", forecast.lines);
+    assert!(forecast.steps.iter().any(|step| matches!(step, Step::RetireMember { .. })));
 }
 
 #[test]
@@ -250,4 +249,47 @@ fn a_lost_member_is_replaced_after_the_others_have_reconnected() {
         promote node 3 when it has caught up
         reconfigure and restart nodes 1, 2 one at a time (the leader last); the cluster keeps serving, unless another member fails"#]].assert_eq(&forecast.lines.join("\n"));
     assert_eq!(forecast.blocked, []);
+}
+
+/// The members of `stopped` are stopped, and node 3 gets a new host.
+fn moved_without_quorum(stopped: &[&str], is_dead: bool) -> UpdateForecast {
+    let before = desired(3);
+    let after = before.with(|next| {
+        let node = next.nodes.get_mut(&key("3")).expect("a node");
+        (node.host, node.advertise) = ("10.0.1.14".to_owned(), "10.0.1.14".to_owned());
+        node.address = [10, 0, 1, 14].into();
+    });
+    let mut facts = observed(&before);
+    for node in stopped {
+        stop(&mut facts, node);
+    }
+    if is_dead {
+        lose(&mut facts, "3");
+    }
+    without_quorum(&mut facts);
+    forecast(&before, after, facts)
+}
+
+#[test]
+fn a_move_is_announced_in_full_if_the_apply_first_restores_the_quorum() {
+    for (stopped, is_dead) in [(&["2"][..], true), (&["1", "2"], false)] {
+        let forecast = moved_without_quorum(stopped, is_dead);
+        assert_eq!(forecast.blocked, []);
+        let disruptions = forecast.steps.iter().filter(|step| step.needs_consent());
+        let disruptions: Vec<String> = disruptions.map(|step| format!("{step:#}")).collect();
+        assert_eq!(disruptions, ["remove node 3 from the cluster", "add node 3 as a learner"]);
+    }
+}
+
+#[test]
+fn a_new_peer_port_announces_all_restarts_if_the_apply_first_restores_the_quorum() {
+    let before = desired(3);
+    let mut facts = observed(&before);
+    stop(&mut facts, "1");
+    stop(&mut facts, "2");
+    without_quorum(&mut facts);
+    let forecast = forecast(&before, before.with(|next| next.peer_port = 2390), facts);
+    assert_eq!(forecast.blocked, []);
+    let restarts = forecast.steps.iter().filter(|step| matches!(step, Step::RestartMember { .. }));
+    assert_eq!(restarts.count(), 3, "{:?}", forecast.lines);
 }

@@ -276,7 +276,7 @@ pub(crate) fn add(desired: &Desired, key: &NodeKey, host: &HostFacts, plan: &mut
 /// has planned that.
 pub(crate) fn clear(desired: &Desired, key: &NodeKey, host: &HostFacts, plan: &mut Draft<'_>) {
     let node = || key.clone();
-    if plan.state().unit(key).is_some_and(UnitFact::needs_stop) {
+    if host.units.get(&names::unit(&desired.name, key)).is_some_and(UnitFact::needs_stop) {
         plan.push_once(Step::StopMember { node: node() });
     }
     let is_populated = |path: &String| host.files.get(path).is_some_and(|data| data.populated);
@@ -306,7 +306,7 @@ fn replace(
     member_id: u64,
     plan: &mut Draft<'_>,
 ) {
-    if let Err(reason) = may_disrupt(plan.state(), key) {
+    if let Err(reason) = may_disrupt(state, key) {
         plan.block(Blocker::UnsafeReplacement { node: Location::of(state.desired, key), reason });
         return;
     }

@@ -39,7 +39,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         .collect();
     nodes.sort_by_key(|key| (state.is_healthy(key), state.leads(key)));
     for key in nodes {
-        let member_id = match may_relocate(plan.state(), key) {
+        let member_id = match may_relocate(state, key) {
             Ok(member_id) => member_id,
             Err(why) => {
                 plan.block(Blocker::CannotMoveData { node: Location::of(state.desired, key), why });
@@ -75,9 +75,7 @@ fn may_relocate(state: &ClusterState<'_>, key: &NodeKey) -> Result<u64, Obstacle
     }
 
     let mut others = state.nodes().filter(|other| *other != key);
-    if let Some(unhealthy) =
-        others.find(|other| !state.is_healthy(other) && !state.recovering().contains(*other))
-    {
+    if let Some(unhealthy) = others.find(|other| !state.is_healthy(other)) {
         return Err(Obstacle::Diagnosed(why_not_healthy(state, unhealthy)));
     }
     may_disrupt(state, key)?;
@@ -86,8 +84,6 @@ fn may_relocate(state: &ClusterState<'_>, key: &NodeKey) -> Result<u64, Obstacle
     }
     match state.standing(key) {
         Standing::Voter(member) => Ok(member.id),
-        // In a forecast, the earlier steps restore quorum.
-        _ if !state.recovering().is_empty() => Ok(0),
         _ => Err(Obstacle::NoMemberList),
     }
 }
@@ -96,6 +92,7 @@ fn may_relocate(state: &ClusterState<'_>, key: &NodeKey) -> Result<u64, Obstacle
 #[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
 mod tests {
     use expect_test::expect;
+    use model::Diagnostics;
 
     use crate::{
         etcd_cluster::{
@@ -107,7 +104,6 @@ mod tests {
         },
         observation::observed::Observed,
     };
-    use model::Diagnostics;
 
     fn moved(members: usize) -> Desired {
         let disks = Disks { data: "/srv/data".to_owned(), wal: Some("/srv/wal".to_owned()) };

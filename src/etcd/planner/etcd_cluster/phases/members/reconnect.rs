@@ -59,15 +59,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     plan.extend((!proxied.is_empty()).then_some(Step::Reconnect { nodes: proxied }));
     plan.extend((!others.is_empty()).then_some(Step::StartMembers { nodes: others }));
     plan.push(Step::AwaitHealthy { nodes: with_data });
-    plan.retain_findings(|_, remedy| !matches!(remedy, Remedy::Start | Remedy::Await));
-    for key in disconnected_members {
-        let peer_url = desired.peer_url(&desired.nodes[key]);
-        if peer_url != desired.change.former_places[key].peer_url {
-            plan.push(Step::UpdateMember { node: key.clone(), member_id: None, peer_url });
-        }
-        plan.request(key, Remedy::WriteAndRestart);
-    }
-    Flow::Continue
+    Flow::Stop
 }
 
 /// Updates the peer URLs that only a proxy can reach, before any member gives up its proxy.

@@ -137,25 +137,14 @@ pub(crate) fn due_removals(state: &ClusterState<'_>) -> Result<Vec<Step>, Blocke
     Ok(retirements(&listed, state.quorum().voters()))
 }
 
-/// Forecasts the removal of live members after the steps of `plan` have joined all other nodes.
-pub(crate) fn live(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
-    let mut live = state.listed_former();
-    live.retain(|(former, _)| former.is_live);
-    let joiners = joiners(state);
-    if joiners.is_empty() {
-        return;
-    }
-    let Some((first, _)) = live.first() else {
-        return;
-    };
-    if let Some(key) = joiners.iter().find(|key| !state.recovering().contains(key)) {
+/// Reports a live former member that stays until a node has joined.
+pub(crate) fn report_live(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    let live = state.listed_former().into_iter().find(|(former, _)| former.is_live);
+    if let Some(((former, _), key)) = live.zip(joiners(state).first()) {
         plan.block(Blocker::RemovalAwaitsJoin {
-            node: Location::of_former(first),
+            node: Location::of_former(former),
             successor: Location::of(state.desired, key),
         });
-    } else {
-        let voters = state.quorum().voters() + joiners.len();
-        plan.extend(retirements(&live, voters));
     }
 }
 
@@ -187,13 +176,16 @@ fn unknown_member_list(state: &ClusterState<'_>) -> Option<Blocker> {
 
 #[cfg(test)]
 mod tests {
+    use model::Diagnostics;
+
     use super::*;
     use crate::{
         etcd_cluster::{
             blocker::sentences,
             change::nodes::{former_members, joining},
-            fixture::{config, desired, host_mut, key, lose_data, observed, read, silence, unlist},
-            phases::plan::plan,
+            fixture::{
+                config, desired, host_mut, key, lose_data, observed, plan, read, silence, unlist,
+            },
             preflight::changes::membership,
             spec::restore::Restore,
         },
@@ -203,7 +195,6 @@ mod tests {
         },
         observation::facts::{Fact, HostFacts},
     };
-    use model::Diagnostics;
 
     fn changed(change: impl Fn(&mut Desired)) -> (Desired, Observed) {
         changed_of(3, change)
@@ -255,7 +246,9 @@ mod tests {
                       tolerates no failure";
         assert_eq!(steps(&desired, &observed), [leaves]);
         silence(&mut observed, "2");
-        let blocked = plan(&desired, &observed).blocked;
+        let next = crate::etcd_cluster::plan(&desired, &observed);
+        assert_eq!(next.steps, [Step::AwaitHealthy { nodes: vec![key("2")] }]);
+        let blocked = next.blocked;
         assert!(
             blocked[0]
                 .to_string()
@@ -299,8 +292,8 @@ mod tests {
         }
         assert_eq!(plan(&desired, &observed).blocked, []);
         assert_eq!(
-            steps(&desired, &observed),
-            ["remove member 8e9e0033 of node 3, whose data is lost"]
+            steps(&desired, &observed)[0],
+            "remove member 8e9e0033 of node 3, whose data is lost"
         );
         unlist(&mut observed, "3");
         assert!(

@@ -7,8 +7,9 @@ use crate::{
         names,
         phases::draft::Draft,
         state::{
-            cluster::ClusterState, hosts::root_certificate::has_missed_rotation,
-            safety::may_disrupt,
+            cluster::ClusterState,
+            hosts::root_certificate::has_missed_rotation,
+            safety::{check_quorum_without, check_single_leader, may_disrupt},
         },
         step::Step,
     },
@@ -26,9 +27,12 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let behind = skipped_by_rotation(state, &restarting);
     for key in restarting.into_iter().filter(|key| !behind.contains(key)) {
         // A member that needs a restart may never respond until then.
-        let later = state.after(&Step::AwaitHealthy { nodes: waiting.clone() });
-        match may_disrupt(&later, key) {
+        let is_safe_later = !waiting.is_empty()
+            && check_quorum_without(state, key, &waiting).is_ok()
+            && check_single_leader(state).is_ok();
+        match may_disrupt(state, key) {
             Ok(()) => {}
+            Err(_) if is_safe_later => {}
             Err(Unsafe::NoQuorum { healthy, needed, .. })
                 if healthy + 1 == needed && rejects_own_client(state, key) =>
             {

@@ -61,10 +61,7 @@ pub(crate) fn remove_old_members(state: &ClusterState<'_>, plan: &mut Draft<'_>)
         let is_serving = state.serving_old_member(member.id).is_some();
         (!member.is_learner, is_serving, member.id)
     });
-    for member in old {
-        let step = removal(plan.state().voters(), member);
-        plan.push(step);
-    }
+    plan.extend(old.first().map(|member| removal(state.voters(), member)));
 }
 
 /// The first removal ends the chance of a rollback, so it needs every new member. Later ones need a

@@ -5,11 +5,10 @@ use super::*;
 use crate::{
     etcd_cluster::{
         fixture::{
-            desired, edit, forecast, host_mut, key, lose, observed, planned, silence, stop,
+            desired, edit, forecast, host_mut, key, lose, observed, plan, planned, silence, stop,
             unit_mut, without_quorum,
         },
         lint::lint,
-        phases::plan::plan,
         plan::Plan,
         state::cluster::ClusterState,
     },

@@ -14,7 +14,6 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let mut full = findings.nodes_with(Remedy::FreeSpace(SpaceRemedy::Compact));
     if let Some(key) = full.find(|key| state.is_healthy(key)) {
         plan.push(Step::Compact { node: key.clone() });
-        plan.refresh_findings();
     }
 }
 
@@ -24,8 +23,7 @@ mod tests {
 
     use crate::{
         etcd_cluster::{
-            fixture::{desired, etcd_mut, id, key, observed},
-            phases::plan::plan,
+            fixture::{desired, etcd_mut, id, key, observed, plan},
             step::Step,
         },
         observation::observed::Observed,

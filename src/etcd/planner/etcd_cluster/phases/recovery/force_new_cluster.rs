@@ -6,7 +6,7 @@ use formats::etcd::quorum::Quorum;
 use crate::{
     etcd_cluster::{
         blocker::{Blocker, Location},
-        phases::{draft::Draft, members::join_members::add, prepare_hosts::for_restore},
+        phases::{draft::Draft, prepare_hosts::for_restore},
         spec::restore::Restore,
         state::cluster::ClusterState,
         step::Step,
@@ -67,15 +67,9 @@ pub(crate) fn force_new_cluster(
         });
         return;
     }
+    // If the data turns out to be damaged, the other hosts must still be free for another recovery.
     for_restore(state, |key| key == node, plan);
     plan.push(Step::ForceNewCluster { node: node.clone() });
-    // If the data turns out to be damaged, the other hosts must still be free for another recovery.
-    for_restore(state, |key| key != node, plan);
-    for key in others() {
-        if let Some(host) = state.host(key) {
-            add(state.desired, key, host, plan);
-        }
-    }
 }
 
 #[cfg(test)]
@@ -86,9 +80,9 @@ mod tests {
             blocker::sentences,
             change::{Desired, nodes::former_members},
             fixture::{
-                config, desired, host_mut, key, lose, lose_data, observed, read, without_quorum,
+                config, desired, host_mut, key, lose, lose_data, observed, plan, read,
+                without_quorum,
             },
-            phases::plan::plan,
             spec::restore::Restored,
             state::inputs::manifest::Manifest,
         },

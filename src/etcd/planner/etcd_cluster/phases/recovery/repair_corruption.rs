@@ -9,6 +9,5 @@ use crate::etcd_cluster::{
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     if let Some(verdict) = verdict(state) {
         plan.extend(verdict.steps(state));
-        plan.refresh_findings();
     }
 }

@@ -160,8 +160,9 @@ mod tests {
         etcd_cluster::{
             change::{Desired, nodes::former_members},
             diagnose::diagnose,
-            fixture::{desired, etcd_mut, host_mut, key, lose, lose_data, observed, stop, unlist},
-            phases::plan::plan,
+            fixture::{
+                desired, etcd_mut, host_mut, key, lose, lose_data, observed, plan, stop, unlist,
+            },
             plan::Plan,
             preflight::backup::{check_backup, check_on_version_path, scope},
             render::restoration::{backup_in_progress, max_lease_ttl_s, revision_bump},
@@ -364,7 +365,7 @@ mod tests {
         facts.hosts.remove(&key("3"));
         let leaving = steps(&configured, &facts);
         assert!(leaving[0].starts_with("remove node 3 (10.0.1.13) from the cluster"));
-        assert!(!leaving.iter().any(|step| step.contains("restore backup")), "{leaving:?}");
+        assert!(leaving[1].contains("restore backup") && leaving.len() == 4, "{leaving:?}");
         lose(&mut facts, "2");
         let plan = plan(&configured, &facts);
         assert_eq!(plan.steps, []);

@@ -52,14 +52,9 @@ pub(crate) fn before_joins(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     broken.retain(|key| {
         findings.has(key, Remedy::Await)
             && findings.needs_restart(key)
-            && !state.recovering().contains(key)
             && may_disrupt(state, key).is_ok()
     });
-    one_at_a_time(state, broken.clone(), plan);
-    plan.retain_findings(|key, remedy| {
-        let is_done = [Remedy::Restart, Remedy::WriteAndRestart, DEFRAGMENT].contains(&remedy);
-        !(is_done && broken.contains(&key))
-    });
+    one_at_a_time(state, broken, plan);
 }
 
 pub(crate) fn voters(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
@@ -108,7 +103,7 @@ fn one_at_a_time(state: &ClusterState<'_>, mut nodes: Vec<&NodeKey>, plan: &mut 
 fn disrupt(state: &ClusterState<'_>, key: &NodeKey, plan: &mut Draft<'_>) -> Result<(), Blocker> {
     let findings = plan.findings();
     let needs_restart = findings.needs_restart(key);
-    may_disrupt(plan.state(), key).map_err(|reason| {
+    may_disrupt(state, key).map_err(|reason| {
         let node = Location::of(state.desired, key);
         if needs_restart {
             Blocker::UnsafeRestart { node, reason }

@@ -243,9 +243,10 @@ mod tests {
         etcd_cluster::{
             change::Change,
             fixture::{
-                desired, etcd_mut, host, host_mut, key, lose, lose_data, observed, silence, stop,
+                desired, etcd_mut, host, host_mut, key, lose, lose_data, observed, plan, silence,
+                stop,
             },
-            phases::{plan::plan, transitions::roll_back::rollback_version},
+            phases::transitions::roll_back::rollback_version,
             step::Step,
         },
         observation::observed::Observed,

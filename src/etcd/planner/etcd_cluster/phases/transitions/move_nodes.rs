@@ -3,6 +3,8 @@
 //! Each move is a separate update, because it locks different hosts and its result is stored before
 //! the next one begins.
 
+use std::ops::RangeInclusive;
+
 use formats::etcd::identity::Relation;
 
 use crate::{
@@ -13,7 +15,7 @@ use crate::{
         },
         state::lineage::relation,
     },
-    lifecycle::on_hosts::{OnHosts as _, PartialUpdate, View},
+    lifecycle::on_hosts::{OnHosts as _, OnHostsExt as _, PartialUpdate, View},
     name::NodeKey,
     observation::observed::Observed,
 };
@@ -61,27 +63,41 @@ pub(crate) fn updates(
         .collect()
 }
 
-/// One view per move, as if it were the only one.
-pub(crate) fn views(view: &View<Desired>) -> Vec<View<Desired>> {
-    let Some(before) = view.before.as_ref().filter(|before| applies(before, &view.desired)) else {
-        return vec![view.clone()];
-    };
-    let (keys, arrived) = order(before, &view.desired, &view.observed, &view.known);
-    let (arrived, rest) = keys.split_at(arrived);
-    let fact = |key: &NodeKey| Some((key.clone(), view.observed.hosts.get(key)?.clone()));
-    let of_move = |next: &[NodeKey]| {
-        let keys = [arrived, next].concat();
-        let mut observed = view.known.clone();
-        observed.hosts.extend(keys.iter().filter_map(fact));
-        View {
-            desired: moved(before, &view.desired, &keys).with_previous(before),
-            observed,
-            ..view.clone()
+/// The updates of an apply, for its forecast.
+pub(crate) struct Updates<'a> {
+    view: &'a View<Desired>,
+    /// The nodes that move, in order; empty if the change is one update.
+    moves: Vec<NodeKey>,
+    /// How many of them have moved after each remaining update.
+    counts: RangeInclusive<usize>,
+    /// The configuration that the previous update has reached.
+    before: Option<Desired>,
+}
+
+impl<'a> Updates<'a> {
+    pub(crate) fn of(view: &'a View<Desired>) -> Self {
+        let before = view.before.as_ref().filter(|before| applies(before, &view.desired));
+        let order = before.map(|before| order(before, &view.desired, &view.observed, &view.known));
+        let (moves, arrived) = order.unwrap_or_default();
+        let counts = arrived.max(1)..=moves.len().max(1);
+        Self { view, moves, counts, before: view.before.clone() }
+    }
+
+    /// The next update. `reached` has the facts after the previous one.
+    pub(crate) fn next(&mut self, reached: Option<Observed>) -> Option<View<Desired>> {
+        let (view, count) = (self.view, self.counts.next()?);
+        let Some(before) = self.before.take().filter(|_| !self.moves.is_empty()) else {
+            return Some(view.clone());
+        };
+        let desired = moved(&before, &view.desired, &self.moves[..count]).with_previous(&before);
+        let known = reached.unwrap_or_else(|| view.known.clone());
+        let mut observed = known.clone();
+        for key in desired.joining(&before) {
+            observed.hosts.extend(view.observed.hosts.get(&key).map(|fact| (key, fact.clone())));
         }
-    };
-    // Unfinished moves are completed first.
-    let first = (!arrived.is_empty()).then_some(&[][..]);
-    first.into_iter().chain(rest.chunks(1)).map(of_move).collect()
+        self.before = Some(desired.clone());
+        Some(View { before: Some(before), desired, observed, known, ..view.clone() })
+    }
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use semver::Version;
 use crate::{
     etcd_cluster::{
         change::Desired,
+        forecast::expect::expect,
         lint::check_safety,
         phases::{
             members::join_members::remove_learner,
@@ -128,9 +129,7 @@ pub(crate) fn roll_back_join(
     for step in &steps {
         let wave = Plan { steps: vec![step.clone()], blocked: Vec::new() };
         check_safety(desired, &observed, &wave)?;
-        if let Step::RemoveMember { member_id: Some(member_id), .. } = step {
-            observed = observed.without_members(|id| id == *member_id);
-        }
+        observed = expect(desired, step, observed);
     }
     Ok(steps)
 }

@@ -181,7 +181,7 @@ pub(crate) fn may_have_unobserved_members(state: &ClusterState<'_>) -> bool {
     let desired = state.desired;
     desired.change.exceptions.is_some()
         && !desired.has_outgoing_issuer()
-        && (!desired.restarts_together() || trusts_only_next(state))
+        && !desired.restarts_together()
 }
 
 /// No member gets a certificate from the next CA while another one would reject it.

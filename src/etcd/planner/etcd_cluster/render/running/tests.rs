@@ -6,10 +6,9 @@ use crate::{
     etcd_cluster::{
         findings::drift::drift,
         fixture::{
-            config, data_mut, desired, file_mut, host, host_mut, key, observed, planned, stop,
-            unit_mut,
+            config, data_mut, desired, file_mut, host, host_mut, key, observed, plan, planned,
+            stop, unit_mut,
         },
-        phases::plan::plan,
         preflight::hosts::user::check_user,
         state::cluster::ClusterState,
     },

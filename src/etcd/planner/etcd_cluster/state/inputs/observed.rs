@@ -178,23 +178,15 @@ impl Observed {
         self.member(key).is_some_and(|etcd| etcd.leader_id != 0 && etcd.leader_id == etcd.member_id)
     }
 
-    /// The facts expected after members are removed, for forecasting the rest of a plan.
-    pub(crate) fn without_members(&self, leaves: impl Fn(u64) -> bool) -> Self {
-        let mut after = self.clone();
-        for etcd in after.responses_mut() {
-            etcd.members.retain(|member| !leaves(member.id));
-            etcd.reachable &= !leaves(etcd.member_id);
-        }
-        after
-    }
-
-    /// Mutable access to the members' responses.
     pub(crate) fn responses_mut(&mut self) -> impl Iterator<Item = &mut EtcdFact> {
         let hosts = self.hosts.values_mut().filter_map(|fact| match fact {
             Fact::Known(host) => Some(host),
             Fact::Unknown(_) => None,
         });
-        hosts.flat_map(|host| host.etcd.iter_mut().chain(host.old_members.values_mut()))
+        hosts.flat_map(|host| {
+            let own = host.etcd.iter_mut().chain(&mut host.etcd_in_rotation);
+            own.chain(host.old_members.values_mut())
+        })
     }
 
     /// The same facts with the responses of members that an unfinished CA rotation or takeover has

@@ -17,7 +17,7 @@ use crate::{
     observation::observed::Observed,
 };
 
-/// The voters at one point of a plan, each with whether it is known to be healthy.
+/// The voters, each with whether it is known to be healthy.
 #[derive(Clone, Debug)]
 pub(crate) struct Voters {
     nodes: BTreeMap<NodeKey, bool>,
@@ -26,7 +26,7 @@ pub(crate) struct Voters {
 }
 
 impl Voters {
-    /// The voters before the first step. Without a member list, every node counts as one.
+    /// Without a member list, every node counts as one.
     pub(crate) fn observed(desired: &Desired, observed: &Observed) -> Self {
         let nodes = desired.nodes.keys().filter_map(|key| {
             let is_own = match standing(desired, observed, key) {
@@ -41,46 +41,13 @@ impl Voters {
             Some((key.clone(), is_healthy))
         });
         let healthy = healthy_ids(desired, observed);
-        let former = listed_former(desired, observed).into_iter();
-        let former = former.map(|(former, member)| {
-            // A plan observes only the new host of a node that moves, so the health of its former
-            // member comes from the refresh.
-            let was_live = former.is_live && desired.nodes.contains_key(&former.key);
-            (member, was_live)
-        });
-        let unmanaged = unknown_members(desired, observed).into_iter();
-        let unmanaged = unmanaged.chain(old_members(desired, observed));
+        let former = listed_former(desired, observed).into_iter().map(|(_, member)| member);
         let others = former
-            .chain(unmanaged.map(|member| (member, false)))
-            .filter(|(member, _)| !member.is_learner)
-            .map(|(member, was_live)| (member.id, was_live || healthy.contains(&member.id)));
+            .chain(unknown_members(desired, observed))
+            .chain(old_members(desired, observed))
+            .filter(|member| !member.is_learner)
+            .map(|member| (member.id, healthy.contains(&member.id)));
         Self { nodes: nodes.collect(), others: others.collect() }
-    }
-
-    /// Assumes that `step` has succeeded.
-    pub(crate) fn apply(&mut self, step: &Step) {
-        match step {
-            Step::AwaitHealthy { nodes } => {
-                for (key, is_healthy) in &mut self.nodes {
-                    *is_healthy |= nodes.contains(key);
-                }
-            }
-            Step::PromoteLearner { node, .. } => {
-                self.nodes.insert(node.clone(), true);
-            }
-            // The step ends when the member serves on its own.
-            Step::ForceNewCluster { node } => {
-                self.nodes = BTreeMap::from([(node.clone(), true)]);
-                self.others.clear();
-            }
-            Step::RemoveMember { node, .. } => {
-                self.nodes.remove(node);
-            }
-            Step::RetireMember { member_id, .. } | Step::RemoveOldMember { member_id, .. } => {
-                self.others.remove(member_id);
-            }
-            _ => {}
-        }
     }
 
     /// Lowers the fault tolerance that `step` states from that of a healthy cluster to what these
@@ -89,11 +56,10 @@ impl Voters {
         if let Some((node, nominal)) = step.outage() {
             return step.with_tolerance(nominal.min(self.tolerance_without(node)));
         }
-        let Step::RetireMember { tolerance, .. } = step else {
+        let Step::RetireMember { member_id, tolerance, .. } = step else {
             return step;
         };
-        let mut after = self.clone();
-        after.apply(&step);
+        let after = self.without(member_id);
         let left = Quorum::of(after.total()).spare(after.healthy());
         step.with_tolerance(left.min(Some(tolerance)))
     }

@@ -3,11 +3,8 @@ use property::assert_error;
 
 use super::*;
 use crate::{
-    etcd_cluster::{
-        fixture::{
-            desired, etcd_mut, host_mut, id, key, lose, observed, relist, silence, stop, unlist,
-        },
-        step::Step,
+    etcd_cluster::fixture::{
+        desired, etcd_mut, host_mut, id, key, lose, observed, relist, silence, stop, unlist,
     },
     observation::observed::Observed,
 };
@@ -163,14 +160,13 @@ fn corrupt_data_stops_everything() {
 }
 
 #[test]
-fn planned_repairs_count_only_in_the_forecast() {
+fn only_the_recovery_of_other_members_adds_to_the_quorum() {
     let desired = desired(3);
     let mut observed = observed(&desired);
     stop(&mut observed, "3");
     let later = |observed: &Observed, repaired: &[&str]| {
-        let nodes = repaired.iter().map(|node| key(node)).collect();
-        let state = ClusterState::new(&desired, observed).after(&Step::AwaitHealthy { nodes });
-        may_disrupt_later(&state, &key("1"))
+        let nodes: Vec<NodeKey> = repaired.iter().map(|node| key(node)).collect();
+        check_quorum_without(&ClusterState::new(&desired, observed), &key("1"), &nodes).is_ok()
     };
     assert!(!later(&observed, &[]));
     assert!(later(&observed, &["3"]));
@@ -178,9 +174,6 @@ fn planned_repairs_count_only_in_the_forecast() {
     stop(&mut observed, "2");
     assert!(!later(&observed, &["3"]));
     assert!(later(&observed, &["2", "3"]));
-    // No earlier step changes the verdict.
-    assert!(!later(&crate::etcd_cluster::fixture::observed(&desired), &[]));
-    // A member's own recovery does not count.
     assert!(!later(&observed, &["1", "3"]));
 }
 

@@ -3,7 +3,7 @@
 use expect_test::expect;
 
 use super::*;
-use crate::lifecycle::on_hosts::OnHostsExt as _;
+use crate::{etcd_cluster::fixture::plan, lifecycle::on_hosts::OnHostsExt as _};
 
 /// A cluster after the apply that adopts it.
 fn adopted() -> (Desired, Observed) {
@@ -202,7 +202,7 @@ fn the_gateway_stays_without_restarting_members_that_converged_without_it() {
 fn missing_certificate_copy_is_renewed_before_members_converge() {
     use formats::pki::role::Role;
 
-    use crate::etcd_cluster::{blocker::Blocker, plan, spec::trust::stem, step::Step};
+    use crate::etcd_cluster::{blocker::Blocker, spec::trust::stem, step::Step};
 
     let (before, mut observed) = adopted();
     let next = requested(3);

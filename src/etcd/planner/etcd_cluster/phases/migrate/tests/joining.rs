@@ -3,10 +3,10 @@
 use formats::etcd::alarm::Alarm;
 
 use super::*;
-use crate::etcd_status::{Cluster, Fleet, Timestamp};
-use crate::lifecycle::on_hosts::OnHostsExt as _;
 use crate::{
     etcd_cluster::state::status::{Unavailable, unavailable},
+    etcd_status::{Cluster, Fleet, Timestamp},
+    lifecycle::on_hosts::OnHostsExt as _,
     observation::facts::{Authentication, CheckResult},
 };
 
@@ -16,7 +16,7 @@ fn members_join_one_at_a_time_and_the_plan_stops_for_the_clients() {
     let mut text =
         desired.announce_creation(&crate::etcd_cluster::Answers::default()).join("\n") + "\n\n";
     text += &planned(&desired, &prepared(false));
-    text += &planned(&desired, &prepared(true));
+    assert!(text.ends_with(&planned(&desired, &prepared(true))));
     expect![[r#"
         install etcd 3.5.35 on node 1 (10.0.1.11), node 2 (10.0.1.12), node 3 (10.0.1.13)
         issue peer, server and client certificates from main for each member

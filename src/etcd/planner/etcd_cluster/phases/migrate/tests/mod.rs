@@ -94,7 +94,10 @@ fn prepared(is_admitted: bool) -> Observed {
 }
 
 fn unlist(observed: &mut Observed, leaves: impl Fn(u64) -> bool) {
-    *observed = observed.without_members(leaves);
+    for etcd in observed.responses_mut() {
+        etcd.members.retain(|member| !leaves(member.id));
+        etcd.reachable &= !leaves(etcd.member_id);
+    }
 }
 
 fn edit_old(observed: &mut Observed, id: u64, edit: impl Fn(&mut EtcdFact)) {

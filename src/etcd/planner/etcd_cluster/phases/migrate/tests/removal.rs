@@ -39,7 +39,8 @@ fn the_confirmation_is_refused_until_all_nodes_have_joined() {
         assert!(found.0[0].summary.ends_with("nodes to join"), "{found:?}");
         check_confirmation(&ClusterState::new(&cutover(), &observed), &mut found);
         assert!(found.has_errors());
-        assert!(!planned(&cutover(), &observed).contains("remove old member"));
+        let next = crate::etcd_cluster::plan(&cutover(), &observed).sentences();
+        assert!(!next.concat().contains("remove old member"));
     }
     let mut found = Diagnostics::default();
     check_confirmation(&ClusterState::new(&cutover(), &joined()), &mut found);

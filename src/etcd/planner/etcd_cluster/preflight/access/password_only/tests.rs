@@ -4,9 +4,9 @@ use super::*;
 use crate::{
     etcd_cluster::{
         fixture::{
-            self, desired, etcd_mut, file_mut, host_mut, key, lose, observed, planned, run_check,
+            self, desired, etcd_mut, file_mut, host_mut, key, lose, observed, plan, planned,
+            run_check,
         },
-        phases::plan::plan,
         render::token_key::{TokenKeyAction, token_key_action},
         spec::{config::Config, restore::Restore},
         state::cluster::ClusterState,

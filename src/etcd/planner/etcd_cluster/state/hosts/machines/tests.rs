@@ -4,8 +4,7 @@ use formats::unit_state::ActiveState;
 use super::*;
 use crate::etcd_cluster::{
     findings::drift::drift,
-    fixture::{desired, host, host_mut, key, lose, observed, planned, unit_mut},
-    phases::plan::plan,
+    fixture::{desired, host, host_mut, key, lose, observed, plan, planned, unit_mut},
     state::cluster::ClusterState,
 };
 

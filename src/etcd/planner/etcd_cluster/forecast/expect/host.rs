@@ -1,0 +1,315 @@
+//! The effects of steps on the files, certificates and units of a host.
+
+use formats::{
+    pki::{role::Role, serial::Serial},
+    unit_state::{ActiveState, LoadState, UnitFileState},
+};
+
+use crate::observation::facts::UnitFact;
+use super::Expected;
+use crate::{
+    etcd_cluster::{
+        apply::notes::Note,
+        names,
+        render::{
+            certificate::{CERTIFICATE_MODE, KEY_MODE, subject},
+            files::InitialState,
+            install::{
+                before_takeover, data, idle_timers, kept_copies, next_disks, ownership_transfer,
+                prepared, remove_borrowed_client, skip_old_member_data_dir, to_start, units,
+                written,
+            },
+            layout::{Part, layout, user},
+            revocation::revocation_list,
+            running::running_config,
+            token_key::{self, TokenKeyAction, token_key_action},
+        },
+        spec::trust::roots_path,
+        state::{inputs::origin::Origin, revocation::required},
+    },
+    host::{expected::Access, item::Item},
+    name::NodeKey,
+    observation::facts::{CertificateFact, CheckResult, FileKind},
+    release::{archive::Project, binaries::archive_mismatch, version},
+};
+
+/// Stands for the hash of something that does not exist yet.
+const NEW: &str = "new";
+
+impl Expected<'_> {
+    pub(super) fn prepare(&mut self, key: &NodeKey) {
+        let state = self.state();
+        let current = running_config(&state, key);
+        let mut items = prepared(&current, key, "");
+        skip_old_member_data_dir(&current, &self.facts, key, &mut items);
+        items.extend(revocation_list(&state, key));
+        items.extend(next_disks(&state, key));
+        self.install(key, items);
+        self.trust_issuer(key);
+        self.note(key, Note::Nothing);
+
+        let (owner, path) = (self.owner(), current.token_key_path(key));
+        match token_key_action(&state, key) {
+            TokenKeyAction::Keep => {}
+            TokenKeyAction::Remove => self.install(key, [Item::Absent(path)]),
+            TokenKeyAction::CopyFrom(_) | TokenKeyAction::Generate => self.on_host(key, |host| {
+                let access = Access { user: &current.user, group: names::GROUP, mode: KEY_MODE };
+                let file = host.expect_path(&owner, &path, FileKind::File, access);
+                let hash = token_key::source(&state).map_or(NEW, |(_, hash)| hash);
+                (file.sha256, file.recorded_sha256) = (hash.to_owned(), hash.to_owned());
+            }),
+        }
+    }
+
+    fn trust_issuer(&mut self, key: &NodeKey) {
+        let issuer = &self.desired.issuer;
+        let fingerprint = issuer.fingerprint.clone().unwrap_or_default();
+        let root = CertificateFact { present: true, fingerprint, ..CertificateFact::default() };
+        let is_other_ca = self.desired.is_reissuing();
+        let paths =
+            Role::ALL.map(|role| self.desired.certificate_stem(key, role.as_str()) + ".crt");
+        self.on_host(key, |host| {
+            let former = host.certificates.insert(issuer.root_path(), root);
+            if is_other_ca && !former.is_some_and(|root| root.present) {
+                // A host that has lacked the root has no certificate from that CA.
+                for (_, fact) in
+                    host.certificates.iter_mut().filter(|(path, _)| paths.contains(path))
+                {
+                    fact.chain = CheckResult::Failed("issued by the former CA".to_owned());
+                }
+            }
+        });
+    }
+
+    pub(super) fn install_binaries(&mut self, key: &NodeKey, version: &str) {
+        let desired = self.desired;
+        let former = desired.change.former_version.as_ref();
+        let former = former.filter(|_| version != desired.version.to_string());
+        let (owner, unit) = (self.owner(), names::unit(&desired.name, key));
+        let is_running = !self.state().runs_other_version(key);
+        self.on_host(key, |host| {
+            let etcd = format!("{}/etcd", names::binaries(&desired.version));
+            // From the same archive, the binary is the one that a member of this version runs.
+            let is_other_build =
+                archive_mismatch(Project::Etcd, &desired.version, host, &desired.archives);
+            let running = host.units.get(&unit).map(|unit| unit.executable_sha256.clone());
+            let recorded = host.files.get(&etcd).map(|file| file.recorded_sha256.clone());
+            let hash = recorded.or_else(|| running.filter(|_| is_running));
+            let hash = hash.filter(|_| is_other_build.is_none()).unwrap_or_else(|| NEW.to_owned());
+            host.files.entry(etcd).or_default().recorded_sha256 = hash;
+            for directory in
+                [Project::Etcd.directory(&desired.version), Project::Step.directory(&version::STEP)]
+            {
+                host.files.remove(&directory);
+            }
+            layout(desired, key, InitialState::Existing, "").expect(Part::Binaries, host);
+            if let Some(former) = former {
+                let path = names::etcdutl(former);
+                host.expect_path(&owner, &path, FileKind::File, Access::root(0o755));
+            }
+        });
+    }
+
+    pub(super) fn issue(&mut self, key: &NodeKey, role: Role) {
+        let current = running_config(&self.state(), key);
+        let revoked = self.facts.revoked();
+        let path = current.certificate_stem(key, role.as_str()) + ".crt";
+        let number = self.facts.holdings.iter().count().try_into().unwrap_or_default();
+        self.on_host(key, |host| {
+            let subject = subject(&current, key, role, &host.sources);
+            let kept = host.certificates.get(&path).filter(|fact| fact.key_matches);
+            let serial = kept.and_then(|fact| fact.serial).filter(|one| !revoked.contains(one));
+            let fact = CertificateFact {
+                present: true,
+                fingerprint: NEW.to_owned(),
+                common_name: subject.common_name,
+                dns_names: subject.dns_names,
+                ip_addresses: subject.ip_addresses,
+                not_before_ms: host.now_ms,
+                not_after_ms: host.now_ms + i64::from(current.certificate_lifetime_s) * 1000,
+                key_matches: true,
+                key_mode: KEY_MODE,
+                key_user: current.user.clone(),
+                mode: CERTIFICATE_MODE,
+                user: current.user.clone(),
+                serial: serial.or_else(|| Some(Serial::for_node(NEW, key, number))),
+                key_fingerprint: kept.map_or(NEW, |fact| &fact.key_fingerprint).to_owned(),
+                has_credential: current.issuer.keeps_serials,
+                ..CertificateFact::default()
+            };
+            host.certificates.insert(path, fact);
+        });
+    }
+
+    pub(super) fn enable_units(&mut self, key: &NodeKey) {
+        let desired = self.desired;
+        self.on_host(key, |host| {
+            for (name, target) in units(desired, key) {
+                let unit = host.units.entry(name).or_default();
+                (unit.load_state, unit.unit_file_state) =
+                    (LoadState::Loaded, UnitFileState::Enabled);
+                if target == "timers.target" {
+                    (unit.active_state, unit.is_elapsed) = (ActiveState::Active, false);
+                }
+            }
+            for name in idle_timers(desired) {
+                host.units.remove(&name);
+            }
+        });
+    }
+
+    pub(super) fn keep_snapshot(&mut self, key: &NodeKey) {
+        let (owner, path) = (self.owner(), names::kept(&self.desired.name, &self.desired.version));
+        self.on_host(key, |host| {
+            host.files.remove(&path);
+            host.expect_path(&owner, &path, FileKind::File, Access::root(0o600));
+        });
+    }
+
+    pub(super) fn revoke(&mut self, nodes: &[NodeKey]) {
+        let (cluster, serials) = (self.desired.name.clone(), required(&self.state()));
+        let list = Item::Revocations { cluster, serials, is_provisional: false };
+        for key in nodes {
+            self.install(key, [list.clone()]);
+        }
+    }
+
+    pub(super) fn keep_certificates(&mut self, key: &NodeKey) {
+        let desired = self.desired;
+        let found = || Origin::find(desired, key, self.facts.host(key)?).ok();
+        let Some(origin) = Origin::of_copies(&self.state(), key).or_else(found) else { return };
+        let unit = origin.unit.clone();
+        self.install(key, before_takeover(desired));
+        self.on_host(key, |host| {
+            for (from, to, _) in kept_copies(desired, key, &origin) {
+                let copy = CertificateFact {
+                    present: true,
+                    key_matches: true,
+                    key_mode: KEY_MODE,
+                    key_user: desired.user.clone(),
+                    ..host.certificates.get(&from).cloned().unwrap_or_default()
+                };
+                host.certificates.entry(to).and_modify(|fact| *fact = copy);
+            }
+            let roots = host.certificates.entry(roots_path(&desired.name));
+            roots.and_modify(|fact| fact.present = true);
+        });
+        self.note(key, if origin.is_untouched { Note::Found(origin) } else { Note::Nothing });
+        // The helper queries a member with these copies.
+        let is_up = self.facts.host(key).is_some_and(|host| {
+            host.process(&unit).is_some() || host.units.get(&unit).is_some_and(UnitFact::is_up)
+        });
+        if (is_up || self.state().is_up(key)) && self.facts.member(key).is_none() {
+            self.serve(std::slice::from_ref(key));
+        }
+    }
+
+    pub(super) fn take_over(&mut self, key: &NodeKey) {
+        let desired = self.desired;
+        self.keep_certificates(key);
+        self.note(key, Note::TakenOver);
+        let mut items = prepared(desired, key, "");
+        items.extend(revocation_list(&self.state(), key));
+        items.extend(remove_borrowed_client(desired, key));
+        items.extend(written(desired, key, InitialState::Existing));
+        self.install(key, items);
+        self.trust_issuer(key);
+        self.on_host(key, |host| {
+            host.port_conflicts.clear();
+            host.processes = None;
+        });
+        self.start(key);
+    }
+
+    pub(super) fn start(&mut self, key: &NodeKey) {
+        self.install(key, to_start(&self.state(), key));
+        self.note(key, Note::Started);
+        self.start_process(key);
+    }
+
+    pub(super) fn restart(&mut self, key: &NodeKey, changes_user: bool) {
+        if changes_user {
+            let located = self.facts.located(self.desired, key);
+            self.install(key, [user(self.desired)]);
+            self.install(key, ownership_transfer(&located, key));
+        }
+        self.note(key, Note::Started);
+        self.start_process(key);
+    }
+
+    /// The member runs with the files that its host has now, and does not answer yet.
+    pub(super) fn start_process(&mut self, key: &NodeKey) {
+        let name = names::unit(&self.desired.name, key);
+        self.on_host(key, |host| {
+            let unit = host.units.entry(name).or_default();
+            unit.active_state = ActiveState::Active;
+            unit.active_since_ms = host.now_ms;
+            unit.runs_as.clone_from(&unit.user);
+            unit.executable_sha256.clear();
+            unit.loaded_edits.clear();
+            unit.has_other_arguments = false;
+        });
+        self.fill_data_directory(key);
+        self.interrupt(key);
+    }
+
+    pub(super) fn stop(&mut self, key: &NodeKey) {
+        let name = names::unit(&self.desired.name, key);
+        self.on_host(key, |host| {
+            if let Some(unit) = host.units.get_mut(&name) {
+                unit.active_state = ActiveState::Inactive;
+                unit.runs_as.clear();
+            }
+            host.etcd = None;
+        });
+    }
+
+    pub(super) fn set_data_aside(&mut self, key: &NodeKey) {
+        let paths = self.facts.located(self.desired, key).paths(key);
+        self.on_host(key, |host| {
+            for path in paths.contents() {
+                host.files.remove(&path);
+            }
+            for path in paths.directories() {
+                host.files.entry(path).and_modify(|directory| directory.populated = false);
+            }
+            for unit in host.units.values_mut() {
+                unit.has_stale_data = false;
+            }
+        });
+    }
+
+    pub(super) fn change_disks(&mut self, key: &NodeKey) {
+        self.set_data_aside(key);
+        self.install(key, [user(self.desired)]);
+        self.install(key, ownership_transfer(self.desired, key));
+        self.note(key, Note::Relocated);
+    }
+
+    /// The member is stopped, with the restored data and the configured files.
+    pub(super) fn install_restored_data(&mut self, key: &NodeKey) {
+        let located = self.facts.located(self.desired, key);
+        self.stop(key);
+        self.set_data_aside(key);
+        self.install(key, data(&located, key));
+        self.install(key, written(&running_config(&self.state(), key), key, self.phase()));
+        self.set_enabled(key, UnitFileState::Enabled);
+        self.fill_data_directory(key);
+        self.note(key, self.restored());
+    }
+
+    pub(super) fn set_enabled(&mut self, key: &NodeKey, state: UnitFileState) {
+        let name = names::unit(&self.desired.name, key);
+        self.on_host(key, |host| host.units.entry(name).or_default().unit_file_state = state);
+    }
+
+    pub(super) fn fill_data_directory(&mut self, key: &NodeKey) {
+        let paths = self.facts.located(self.desired, key).paths(key);
+        self.on_host(key, |host| {
+            for path in paths.directories().into_iter().chain(paths.contents()) {
+                let directory = host.files.entry(path).or_default();
+                (directory.kind, directory.populated) = (FileKind::Directory, true);
+            }
+        });
+    }
+}

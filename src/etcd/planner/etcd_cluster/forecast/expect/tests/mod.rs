@@ -1,0 +1,2 @@
+mod defragmentation;
+mod joins;
