@@ -25,9 +25,8 @@ use crate::{
         plan::Plan,
         render::{
             certificate::{CERTIFICATE_MODE, subject},
-            compaction, defragmentation,
-            files::{InitialState, files, fingerprint},
-            revocation::revocation_timer,
+            files::{InitialState, fingerprint},
+            layout::{Part, TIMERS, layout, units},
         },
         spec::config::Config,
         state::{
@@ -54,7 +53,7 @@ use crate::{
         observed::Observed,
     },
     pki::trusted_roots::Roots,
-    release::{archive::Project, binaries::binary_directories, checksums::Archives, version},
+    release::checksums::Archives,
 };
 
 /// The creation time of everything, in milliseconds.
@@ -159,33 +158,29 @@ pub(crate) fn half_created(desired: &Desired, key: &NodeKey) -> HostFacts {
     host_in(desired, key, InitialState::New)
 }
 
+/// The observed paths of the layout, once all its parts are installed.
+fn installed_files(
+    desired: &Desired,
+    key: &NodeKey,
+    phase: InitialState,
+) -> BTreeMap<String, FileFact> {
+    let layout = layout(desired, key, phase, "root");
+    let mut host = HostFacts { now_ms: CREATED_MS, ..HostFacts::default() };
+    let items = layout.items(&[Part::Prerequisites, Part::MemberFiles]);
+    host.expect_items(&names::owner(&desired.name), items);
+    layout.expect(Part::Binaries, &mut host);
+    for name in ["etcd", "etcdctl", "etcdutl"] {
+        let path = format!("{}/{name}", names::binaries(&desired.version));
+        host.files.insert(path, file(name, 0o755, "root", "root"));
+    }
+    let queries = layout.queries();
+    host.files.retain(|path, _| queries.iter().any(|query| query.path == *path));
+    host.files
+}
+
 fn host_in(desired: &Desired, key: &NodeKey, phase: InitialState) -> HostFacts {
     let node = &desired.nodes[key];
-    let mut files: BTreeMap<String, FileFact> = files(desired, key, node, phase)
-        .into_iter()
-        .map(|rendered| {
-            let fact = file(&rendered.content, rendered.mode, rendered.user, rendered.group);
-            (rendered.path, fact)
-        })
-        .collect();
-    let binaries = names::binaries(&desired.version);
-    for name in ["etcd", "etcdctl", "etcdutl"] {
-        files.insert(format!("{binaries}/{name}"), file(name, 0o755, "root", "root"));
-    }
-    files.insert(format!("/opt/step/{}/step", version::STEP), file("step", 0o755, "root", "root"));
-    for path in [desired.issuer.root_path(), desired.issuer.file_path()] {
-        let content = path.clone();
-        files.insert(path, file(&content, 0o644, "root", "root"));
-    }
-    for (path, mode) in desired.shared_directories() {
-        files.insert(path.to_owned(), directory(mode, "root"));
-    }
-    for path in binary_directories(Project::Etcd, &desired.version) {
-        files.insert(path, directory(0o755, "root"));
-    }
-    let (link, target) = desired.binary_link();
-    let link_fact = FileFact { kind: FileKind::Link, link_target: target, ..FileFact::default() };
-    files.insert(link, link_fact);
+    let mut files = installed_files(desired, key, phase);
     let paths = desired.paths(key);
     for path in paths.directories().into_iter().chain(paths.contents()) {
         files.insert(path, service(&desired.user));
@@ -196,11 +191,11 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: InitialState) -> HostFacts {
     member.exec_start = vec![format!("{binaries} --config-file={configuration}")];
     member.user.clone_from(&desired.user);
     member.runs_as.clone_from(&desired.user);
-    let mut units = BTreeMap::from([(names::unit(&desired.name, key), member)]);
+    let timers = units(desired, key).into_iter().filter(|(_, target)| *target == TIMERS);
+    let mut units: BTreeMap<_, _> = timers.map(|(timer, _)| (timer, unit(true, ""))).collect();
+    units.insert(names::unit(&desired.name, key), member);
     let mut certificates = BTreeMap::new();
     for role in Role::ALL {
-        let timer = format!("{}.timer", names::renewal(&desired.name, role.as_str()));
-        units.insert(timer, unit(true, ""));
         let stem = desired.certificate_stem(key, role.as_str());
         let subject = subject(desired, key, role, &[]);
         let fact = CertificateFact {
@@ -222,14 +217,8 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: InitialState) -> HostFacts {
         };
         certificates.insert(format!("{stem}.crt"), fact);
     }
-    units.extend(revocation_timer(desired).map(|timer| (timer, unit(true, ""))));
     for path in [list_path, crl_path, copy_path].iter().filter(|_| desired.checks_revocation) {
         files.insert(path(&desired.name), file("", 0o644, "root", "root"));
-    }
-    units.extend(compaction::timer(desired).map(|timer| (timer, unit(true, ""))));
-    if desired.defragmentation_hour.is_some() {
-        let [timer, _] = defragmentation::units(&desired.name);
-        units.insert(timer, unit(true, ""));
     }
     let root = CertificateFact {
         present: true,

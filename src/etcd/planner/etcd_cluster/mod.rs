@@ -84,11 +84,11 @@ pub use render::{
     files::{InitialState, files, files_to_join, fingerprint},
     gateway::GatewayFiles,
     install::{
-        before_promotion, before_takeover, data, idle_timers, kept_copies, next_disks,
-        ownership_transfer, prepared, queries, remove_borrowed_client, skip_old_member_data_dir,
-        tmpfiles_rule, to_start, units, written, written_without_restart,
+        before_promotion, before_takeover, data, kept_copies, next_disks, ownership_transfer,
+        prepared, queries, remove_borrowed_client, skip_old_member_data_dir, tmpfiles_rule,
+        to_start, written, written_without_restart,
     },
-    layout::user,
+    layout::{idle_timers, units, user},
     proxy::written_with_proxy,
     restoration::{
         Restoration, Shutdown, backup_in_progress, backup_to_restore, describe_effects,

@@ -14,7 +14,7 @@ use crate::{
         findings::{Finding, Remedy, drifted, requested},
         names,
         render::{
-            compaction, defragmentation,
+            compaction,
             files::{self, InitialState, effective, significant_lines},
             gateway::GatewayFiles,
             layout::Part,
@@ -68,13 +68,8 @@ pub(super) fn written(
         let managed = if file.unit { managed.or_stricter(0) } else { managed };
         found.extend(managed.access(fact).map(|sentence| drifted(sentence, Remedy::Write)));
     }
-    let mut obsolete_paths =
-        defragmentation::unwanted(desired).into_iter().chain(compaction::unwanted(desired));
-    let is_ours = |path: String| {
-        let fact = host.files.get(&path);
-        fact.is_some_and(|fact| fact.owner == names::owner(&desired.name))
-    };
-    if obsolete_paths.any(is_ours) {
+    let mut obsolete = layout.differences_by_path(Part::MemberFiles, host);
+    if obsolete.any(|(path, _)| host.files[path].owner == names::owner(&desired.name)) {
         found.push(requested(Remedy::Write));
     }
 }

@@ -7,10 +7,7 @@ use crate::{
         change::Desired,
         findings::{Finding, Remedy, drifted, requested},
         names,
-        render::{
-            install::{idle_timers, units},
-            layout::Part,
-        },
+        render::layout::{Part, idle_timers, units},
         state::{
             hosts::root_certificate::other_root, inputs::manifest::Manifest,
             old_cluster::old_member_uses_default_data_dir,

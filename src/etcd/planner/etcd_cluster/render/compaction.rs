@@ -3,7 +3,7 @@
 
 use crate::{
     etcd_cluster::change::Desired,
-    host::rendered_file::{RenderedFile, unit_path},
+    host::rendered_file::RenderedFile,
     name::Name,
     pki::renewal::{TIMER_HELPER, sandbox},
 };
@@ -40,22 +40,15 @@ pub(crate) fn files(desired: &Desired) -> Vec<RenderedFile> {
     ]
 }
 
-/// Paths of the units that an earlier configuration may have left. The timer comes first, because
-/// removing its file stops it.
-pub(crate) fn unwanted(desired: &Desired) -> Vec<String> {
-    if timer(desired).is_some() {
-        return Vec::new();
-    }
-    let [timer, service] = units(&desired.name);
-    let link = format!("timers.target.wants/{timer}");
-    vec![unit_path(&timer), unit_path(&service), unit_path(&link)]
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::{
-        etcd_cluster::fixture::{desired, host_mut, observed, planned},
+        etcd_cluster::{
+            fixture::{desired, host_mut, key, observed, planned},
+            render::{files::InitialState, install::written},
+        },
+        host::{item::Item, rendered_file::unit_path},
         lifecycle::on_hosts::OnHostsExt as _,
     };
 
@@ -81,7 +74,9 @@ mod tests {
                 next.options.set("auto-compaction-retention", format!("{retention:?}"));
             });
             assert_eq!(files(&cluster).is_empty(), !has_timer, "{retention}");
-            assert_eq!(unwanted(&cluster).is_empty(), has_timer, "{retention}");
+            let items = written(&cluster, &key("1"), InitialState::Existing);
+            let removal = Item::Absent(unit_path("compact-etcd-k8s.timer"));
+            assert_eq!(items.contains(&removal), !has_timer, "{retention}");
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::{
     etcd_cluster::{change::Desired, names},
-    host::rendered_file::{RenderedFile, unit_path},
+    host::rendered_file::RenderedFile,
     name::{Name, NodeKey},
     pki::renewal::{TIMER_HELPER, sandbox},
 };
@@ -46,17 +46,6 @@ pub(crate) fn files(desired: &Desired, key: &NodeKey) -> Vec<RenderedFile> {
         ),
     );
     vec![timer, service]
-}
-
-/// Paths of the units that an earlier configuration may have left. The timer comes first, because
-/// removing its file stops it.
-pub(crate) fn unwanted(desired: &Desired) -> Vec<String> {
-    if desired.defragmentation_hour.is_some() {
-        return Vec::new();
-    }
-    let [timer, service] = units(&desired.name);
-    let link = format!("timers.target.wants/{timer}");
-    vec![unit_path(&timer), unit_path(&service), unit_path(&link)]
 }
 
 #[cfg(test)]

@@ -60,8 +60,3 @@ pub(crate) fn prerequisites(desired: &Desired, key: &NodeKey) -> Option<Item> {
     };
     Some(trust)
 }
-
-/// The path of the key that an earlier configuration may have left.
-pub(crate) fn unwanted(desired: &Desired, key: &NodeKey) -> Option<String> {
-    (!desired.has_gateway).then(|| GatewayFiles::paths(desired, key).identity)
-}

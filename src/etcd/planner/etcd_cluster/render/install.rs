@@ -8,11 +8,8 @@ use crate::{
         names,
         render::{
             certificate::{CERTIFICATE_MODE, KEY_MODE},
-            compaction, defragmentation,
             files::{InitialState, files, files_to_join},
-            gateway,
             layout::{Part, layout, user},
-            revocation::{self, revocation_timer},
             running::running_config,
         },
         spec::trust,
@@ -107,24 +104,7 @@ pub fn remove_borrowed_client(desired: &Desired, key: &NodeKey) -> [Item; 2] {
 
 /// A member's files, the links that enable its units, and one daemon reload.
 pub fn written(desired: &Desired, key: &NodeKey, phase: InitialState) -> Vec<Item> {
-    let files = files(desired, key, &desired.nodes[key], phase).into_iter();
-    let configured = units(desired, key).into_iter().map(|(unit, target)| Item::Link {
-        path: format!("/etc/systemd/system/{target}.wants/{unit}"),
-        target: format!("/etc/systemd/system/{unit}"),
-        is_convenience: false,
-    });
-    // The proxy is removed first, because only the member's unit shows that there is a proxy.
-    let proxy = Item::Absent(unit_path(&names::proxy_unit(&desired.name, key)));
-    // The units may use commands, and the configuration options, that an earlier helper lacks.
-    let items = [Item::TimerHelper, proxy].into_iter().chain(gateway::prerequisites(desired, key));
-    let items = items.chain(files.map(Item::File)).chain(configured);
-    let unwanted = defragmentation::unwanted(desired)
-        .into_iter()
-        .chain(compaction::unwanted(desired))
-        .chain(gateway::unwanted(desired, key))
-        .chain(revocation::unwanted(desired))
-        .map(Item::Absent);
-    items.chain(unwanted).chain([Item::Reload]).collect()
+    layout(desired, key, phase, "").items(&[Part::MemberFiles])
 }
 
 /// Like [`written`], for a write that no restart follows. It leaves out the configuration of a
@@ -152,32 +132,6 @@ pub fn written_without_restart(
         items.retain(|item| !matches!(item, Item::File(file) if is_current(file)));
     }
     items
-}
-
-/// The units to enable on a node, each with its target.
-pub fn units(desired: &Desired, key: &NodeKey) -> Vec<(String, &'static str)> {
-    let mut timers = Vec::new();
-    if desired.has_timers {
-        timers.extend(renewal_timers(desired));
-    }
-    if desired.defragmentation_hour.is_some() {
-        let [timer, _] = defragmentation::units(&desired.name);
-        timers.push(timer);
-    }
-    timers.extend(compaction::timer(desired));
-    timers.extend(revocation_timer(desired));
-    let mut units = vec![(names::unit(&desired.name, key), "multi-user.target")];
-    units.extend(timers.into_iter().map(|timer| (timer, "timers.target")));
-    units
-}
-
-/// Timers that must be stopped and disabled.
-pub fn idle_timers(desired: &Desired) -> Vec<String> {
-    if desired.has_timers { Vec::new() } else { renewal_timers(desired).into() }
-}
-
-fn renewal_timers(desired: &Desired) -> [String; 3] {
-    Role::ALL.map(|role| format!("{}.timer", names::renewal(&desired.name, role.as_str())))
 }
 
 /// Transfers a stopped member's data, keys and unit to the configured user.
@@ -236,7 +190,7 @@ pub fn to_start(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Item> {
 }
 
 fn missing_unit(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Item> {
-    let path = format!("/etc/systemd/system/{}", names::unit(&state.desired.name, key));
+    let path = unit_path(&names::unit(&state.desired.name, key));
     let host = state.host(key);
     if host.is_some_and(|host| host.files.contains_key(&path)) {
         return Vec::new();

@@ -1,6 +1,9 @@
 //! What a cluster keeps on the host of a member (see [`crate::host::layout`]).
 
-use formats::pki::revocation::{copy_path, crl_path, list_path};
+use formats::pki::{
+    revocation::{copy_path, crl_path, list_path},
+    role::Role,
+};
 
 use crate::{
     etcd_cluster::{
@@ -9,7 +12,8 @@ use crate::{
         render::{
             compaction, defragmentation,
             files::{InitialState, files},
-            gateway::GatewayFiles,
+            gateway::{self, GatewayFiles},
+            revocation,
         },
         spec::trust::Trust,
     },
@@ -26,6 +30,9 @@ use crate::{
     },
 };
 
+/// The target that starts timers at boot.
+pub(crate) const TIMERS: &str = "timers.target";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Part {
     /// What binaries and certificates need: the user, the directories and the CA's files.
@@ -36,7 +43,8 @@ pub(crate) enum Part {
     TmpfilesRule,
     /// etcd reads its CRL at each handshake, so no repair needs a restart.
     RevocationLists,
-    /// The configuration file and the units. A member restarts if an option or its binary changes.
+    /// The configuration file, the units and their links, and the absence of obsolete units. A
+    /// member restarts if an option or its binary changes.
     MemberFiles,
 }
 
@@ -104,17 +112,71 @@ pub(crate) fn layout(
         layout.add(Part::RevocationLists, [list(list_path(name)).with_content()]);
     }
 
-    // Whether a difference needs a restart depends on the option, so the findings compare these.
-    let member_file = |file| Entry::file(file).rule(Rule::Custom).with_content();
-    let member_files = files(desired, key, &desired.nodes[key], phase);
-    layout.add(Part::MemberFiles, member_files.into_iter().map(member_file));
-    if desired.defragmentation_hour.is_none() {
-        // The timer may remain from an earlier configuration.
-        let [timer, _] = defragmentation::units(name);
-        layout.observe([unit_path(&timer)]);
-    }
-    layout.observe(compaction::unwanted(desired).into_iter().take(1));
+    layout.add(Part::MemberFiles, member_files(desired, key, phase));
     layout
+}
+
+fn member_files(desired: &Desired, key: &NodeKey, phase: InitialState) -> Vec<Entry> {
+    // The units may use commands, and the configuration options, that an earlier helper lacks.
+    let mut entries = vec![Entry::timer_helper()];
+    // Only the member's unit shows that there is a proxy, so that must be removed first.
+    entries.push(Entry::absent(unit_path(&names::proxy_unit(&desired.name, key))).unobserved());
+    entries.extend(gateway::prerequisites(desired, key).map(Entry::without_path));
+    // Whether a difference needs a restart depends on the option, so the findings compare these.
+    for file in files(desired, key, &desired.nodes[key], phase) {
+        entries.push(Entry::file(file).rule(Rule::Custom).with_content());
+    }
+    for (unit, target) in units(desired, key) {
+        let (path, target) = (wants_path(target, &unit), unit_path(&unit));
+        entries.push(Entry::without_path(Item::Link { path, target, is_convenience: false }));
+    }
+    for ([timer, service], is_used) in optional_timers(desired) {
+        if !is_used {
+            // The timer comes first, because removing its file stops it.
+            entries.push(Entry::absent(unit_path(&timer)));
+            entries.push(Entry::absent(unit_path(&service)).unobserved());
+            entries.push(Entry::absent(wants_path(TIMERS, &timer)).unobserved());
+        }
+    }
+    if !desired.has_gateway {
+        let identity = GatewayFiles::paths(desired, key).identity;
+        entries.push(Entry::absent(identity).unobserved().after_files());
+    }
+    entries
+}
+
+fn wants_path(target: &str, unit: &str) -> String {
+    unit_path(&format!("{target}.wants/{unit}"))
+}
+
+/// Each timer that the configuration can disable, with its service, and whether it is enabled.
+fn optional_timers(desired: &Desired) -> [([String; 2], bool); 3] {
+    [
+        (defragmentation::units(&desired.name), desired.defragmentation_hour.is_some()),
+        (compaction::units(&desired.name), compaction::timer(desired).is_some()),
+        (revocation::units(&desired.name), desired.checks_revocation),
+    ]
+}
+
+/// The units to enable on a node, each with its target.
+pub fn units(desired: &Desired, key: &NodeKey) -> Vec<(String, &'static str)> {
+    let mut units = vec![(names::unit(&desired.name, key), "multi-user.target")];
+    if desired.has_timers {
+        units.extend(renewal_timers(desired).map(|timer| (timer, TIMERS)));
+    }
+    for ([timer, _], is_used) in optional_timers(desired) {
+        units.extend(is_used.then_some((timer, TIMERS)));
+    }
+    units
+}
+
+/// Timers that must be stopped and disabled.
+pub fn idle_timers(desired: &Desired) -> Vec<String> {
+    if desired.has_timers { Vec::new() } else { renewal_timers(desired).into() }
+}
+
+fn renewal_timers(desired: &Desired) -> [String; 3] {
+    Role::ALL.map(|role| format!("{}.timer", names::renewal(&desired.name, role.as_str())))
 }
 
 /// The user that members run as.

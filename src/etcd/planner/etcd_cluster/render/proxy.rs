@@ -61,7 +61,7 @@ pub fn written_with_proxy(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Item> 
                 other => other,
             }
         });
-    [Item::TimerHelper].into_iter().chain(items).collect()
+    items.collect()
 }
 
 /// Whether the member's unit has the proxy for the configured addresses.

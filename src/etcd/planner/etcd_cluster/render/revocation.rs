@@ -8,11 +8,8 @@ use crate::{
         names,
         state::{cluster::ClusterState, revocation::required},
     },
-    host::{
-        item::Item,
-        rendered_file::{RenderedFile, unit_path},
-    },
-    name::NodeKey,
+    host::{item::Item, rendered_file::RenderedFile},
+    name::{Name, NodeKey},
     options::quote,
     pki::renewal::{TIMER_HELPER, sandbox},
 };
@@ -45,33 +42,22 @@ pub(super) fn before_start(desired: &Desired) -> String {
 
 /// The timer that restores a missing or damaged CRL, with which etcd rejects everyone.
 pub fn revocation_timer(desired: &Desired) -> Option<String> {
-    let timer = format!("{}.timer", stem(desired));
+    let [timer, _] = units(&desired.name);
     desired.checks_revocation.then_some(timer)
 }
 
-/// The timer, its service and its link, which must not exist with `certificate_revocation = false`.
-pub(super) fn unwanted(desired: &Desired) -> Vec<String> {
-    if desired.checks_revocation {
-        return Vec::new();
-    }
-    let stem = stem(desired);
-    vec![
-        unit_path(&format!("{stem}.timer")),
-        unit_path(&format!("{stem}.service")),
-        unit_path(&format!("timers.target.wants/{stem}.timer")),
-    ]
-}
-
-fn stem(desired: &Desired) -> String {
-    format!("restore-crl-etcd-{}", desired.name)
+/// The names of the timer and the service.
+pub(super) fn units(cluster: &Name) -> [String; 2] {
+    ["timer", "service"].map(|kind| format!("restore-crl-etcd-{cluster}.{kind}"))
 }
 
 /// The timer and its service.
 pub(crate) fn files(desired: &Desired) -> Vec<RenderedFile> {
-    let Some(name) = revocation_timer(desired) else {
+    if !desired.checks_revocation {
         return Vec::new();
-    };
+    }
     let cluster = &desired.name;
+    let [timer_name, service_name] = units(cluster);
     let timer = format!(
         "# Written by terraform-provider-etcd.\n[Unit]\n\
          Description=Check the CRL of etcd cluster {cluster}\n\n[Timer]\n\
@@ -84,18 +70,18 @@ pub(crate) fn files(desired: &Desired) -> Vec<RenderedFile> {
          ExecStart={TIMER_HELPER} restore-crl {cluster}\n{}",
         sandbox("CAP_CHOWN CAP_DAC_READ_SEARCH CAP_FOWNER", names::TLS)
     );
-    vec![
-        RenderedFile::unit(&format!("{}.service", stem(desired)), service),
-        RenderedFile::unit(&name, timer),
-    ]
+    vec![RenderedFile::unit(&service_name, service), RenderedFile::unit(&timer_name, timer)]
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_cluster::{
-        fixture::{desired, key},
-        render::{files::InitialState, install::written},
+    use crate::{
+        etcd_cluster::{
+            fixture::{desired, key},
+            render::{files::InitialState, install::written},
+        },
+        host::rendered_file::unit_path,
     };
 
     #[test]

@@ -85,6 +85,8 @@ pub(crate) struct Entry {
     group: &'static str,
     /// See [`Self::or_stricter`].
     needed_bits: Option<u32>,
+    /// See [`Self::after_files`].
+    follows_files: bool,
 }
 
 impl Entry {
@@ -99,6 +101,7 @@ impl Entry {
             user: "root".to_owned(),
             group: "root",
             needed_bits: None,
+            follows_files: false,
         }
     }
 
@@ -167,6 +170,27 @@ impl Entry {
     /// It is installed, but neither observed nor compared.
     pub(crate) fn unobserved(self) -> Self {
         Self { observation: Observation::None, ..self.rule(Rule::Custom) }
+    }
+
+    /// Delays a removal until the files that may refer to the path have been written.
+    pub(crate) fn after_files(self) -> Self {
+        Self { follows_files: true, ..self }
+    }
+
+    /// Obsolete files are removed before the others are written. If an apply is interrupted, the
+    /// files that are still outdated then make the next plan repeat the step.
+    pub(super) fn installation_order(&self) -> u8 {
+        match self.item {
+            None | Some(Item::User { .. }) => 0,
+            Some(Item::SharedDirectory { .. }) => 1,
+            Some(Item::Data { .. }) => 2,
+            Some(Item::TimerHelper) => 3,
+            Some(Item::Absent(_)) if !self.follows_files => 4,
+            // A configuration file refers to these.
+            Some(Item::GatewayTrust { .. } | Item::Revocations { .. }) => 5,
+            Some(Item::File(_) | Item::Owned { .. }) => 6,
+            Some(Item::Link { .. } | Item::Absent(_) | Item::Reload) => 7,
+        }
     }
 
     pub(super) fn path(&self) -> &str {

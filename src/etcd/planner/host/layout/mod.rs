@@ -64,12 +64,12 @@ impl<Part: Copy + PartialEq> Layout<Part> {
 
     /// What to install for these parts, with every item after those that it needs.
     pub fn items(&self, parts: &[Part]) -> Vec<Item> {
-        let entries = parts.iter().flat_map(|part| self.part(*part));
-        let mut items: Vec<Item> = entries.filter_map(Entry::item).cloned().collect();
+        let mut entries: Vec<&Entry> = parts.iter().flat_map(|part| self.part(*part)).collect();
+        entries.sort_by_key(|entry| entry.installation_order());
+        let mut items: Vec<Item> = entries.into_iter().filter_map(Entry::item).cloned().collect();
         if items.iter().any(|item| matches!(item, Item::File(file) if file.unit)) {
             items.push(Item::Reload);
         }
-        items.sort_by_key(installation_order);
         items
     }
 
@@ -100,21 +100,6 @@ impl<Part: Copy + PartialEq> Layout<Part> {
 
     pub(crate) fn differences(&self, part: Part, host: &HostFacts) -> Vec<Cause> {
         self.differences_by_path(part, host).map(|(_, cause)| cause).collect()
-    }
-}
-
-/// Obsolete files are removed before the others are written. If an apply is interrupted, the files
-/// that are still outdated then make the next plan repeat the step.
-fn installation_order(item: &Item) -> u8 {
-    match item {
-        Item::User { .. } => 0,
-        Item::SharedDirectory { .. } => 1,
-        Item::Data { .. } => 2,
-        Item::TimerHelper => 3,
-        Item::Absent(_) => 4,
-        Item::File(_) | Item::Owned { .. } => 5,
-        Item::GatewayTrust { .. } | Item::Revocations { .. } | Item::Link { .. } => 6,
-        Item::Reload => 7,
     }
 }
 

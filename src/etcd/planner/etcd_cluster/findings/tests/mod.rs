@@ -363,9 +363,11 @@ fn lost_gateway_files_are_restored_with_a_restart() {
 
     let desired = desired(1).with(|next| next.has_gateway = true);
     let key = desired.nodes.keys().next().expect("a node");
-    // The fixture has only the rendered files.
-    let facts = observed(&desired);
+    let mut facts = observed(&desired);
     let files = GatewayFiles::paths(&desired, key);
+    host_mut(&mut facts, "1")
+        .files
+        .retain(|path, _| ![&files.anchors, &files.identity].contains(&path));
     let drift = sentences(&desired, &facts).join("\n");
     for path in [files.anchors, files.identity] {
         assert!(drift.contains(&format!("{path} is missing")), "{drift}");
