@@ -150,7 +150,7 @@ mod tests {
         );
         etcd_mut(&mut observed, "2").database_size_bytes = 100 << 20;
         // The other members would raise the alarm again immediately.
-        assert!(!actions(&desired, &observed).iter().any(|step| step.starts_with("disarm")));
+        assert_eq!(actions(&desired, &observed), defragments[1..]);
     }
 
     #[test]

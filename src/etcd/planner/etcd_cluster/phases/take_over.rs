@@ -46,10 +46,8 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
         return Flow::Stop;
     }
     let Plan { steps, blocked } = prepare(state);
-    // All members are prepared before the first one is stopped. The plan must also announce the
-    // restarts, which follow in a later wave.
-    let have_manifests = state.nodes().all(|key| state.manifest(key).is_some());
-    let is_prepared = steps.is_empty() || (is_started && have_manifests);
+    // All members are prepared before the first one is stopped.
+    let is_prepared = steps.is_empty();
     plan.extend(steps);
     if plan.stop_if(blocked) == Flow::Continue && is_prepared {
         if only_adopts {

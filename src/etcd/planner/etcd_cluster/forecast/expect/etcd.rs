@@ -93,7 +93,9 @@ impl Expected<'_> {
             let version = running(self.desired, &self.facts, key);
             let own = state.response(key).filter(|etcd| etcd.member_id == entry.id);
             let mut answer = own.cloned().unwrap_or_else(|| self.first_answer(key, &model));
-            answer.version = version.map_or(answer.version, |version| version.to_string());
+            if version.is_some() || answer.version.is_empty() {
+                answer.version = version.as_ref().unwrap_or(&self.desired.version).to_string();
+            }
             let answer = EtcdFact {
                 reachable: true,
                 linearizable: true,
@@ -167,8 +169,10 @@ impl Expected<'_> {
             if has_joined || !(is_moved || change.new_nodes.contains(key)) {
                 let former = change.former_places.get(key);
                 let url = former.map_or_else(|| desired.peer_url(node), |was| was.peer_url.clone());
-                let id = self.facts.member(key).map(|etcd| etcd.member_id);
-                members.push(self.voter(key, url, id.unwrap_or_else(|| unused_id(&members))));
+                let own = self.facts.member(key);
+                let id = own.map_or_else(|| unused_id(&members), |etcd| etcd.member_id);
+                let is_learner = own.is_some_and(|etcd| etcd.is_learner);
+                members.push(MemberFact { is_learner, ..self.voter(key, url, id) });
             }
         }
         for former in &change.former {

@@ -5,7 +5,6 @@ use formats::{
     unit_state::{ActiveState, LoadState, UnitFileState},
 };
 
-use crate::observation::facts::UnitFact;
 use super::Expected;
 use crate::{
     etcd_cluster::{
@@ -15,11 +14,10 @@ use crate::{
             certificate::{CERTIFICATE_MODE, KEY_MODE, subject},
             files::InitialState,
             install::{
-                before_takeover, data, idle_timers, kept_copies, next_disks, ownership_transfer,
-                prepared, remove_borrowed_client, skip_old_member_data_dir, to_start, units,
-                written,
+                before_takeover, data, kept_copies, next_disks, ownership_transfer, prepared,
+                remove_borrowed_client, skip_old_member_data_dir, to_start, written,
             },
-            layout::{Part, layout, user},
+            layout::{Part, TIMERS, idle_timers, layout, units, user},
             revocation::revocation_list,
             running::running_config,
             token_key::{self, TokenKeyAction, token_key_action},
@@ -29,7 +27,7 @@ use crate::{
     },
     host::{expected::Access, item::Item},
     name::NodeKey,
-    observation::facts::{CertificateFact, CheckResult, FileKind},
+    observation::facts::{CertificateFact, CheckResult, FileKind, UnitFact},
     release::{archive::Project, binaries::archive_mismatch, version},
 };
 
@@ -65,15 +63,16 @@ impl Expected<'_> {
         let issuer = &self.desired.issuer;
         let fingerprint = issuer.fingerprint.clone().unwrap_or_default();
         let root = CertificateFact { present: true, fingerprint, ..CertificateFact::default() };
-        let is_other_ca = self.desired.is_reissuing();
+        let is_next_ca = self.desired.is_reissuing() || self.desired.restarts_together();
         let paths =
             Role::ALL.map(|role| self.desired.certificate_stem(key, role.as_str()) + ".crt");
         self.on_host(key, |host| {
-            let former = host.certificates.insert(issuer.root_path(), root);
-            if is_other_ca && !former.is_some_and(|root| root.present) {
-                // A host that has lacked the root has no certificate from that CA.
-                for (_, fact) in
-                    host.certificates.iter_mut().filter(|(path, _)| paths.contains(path))
+            let had_root =
+                host.certificates.insert(issuer.root_path(), root).is_some_and(|root| root.present);
+            // A host that has lacked the root of the next CA has no certificate from it.
+            for path in paths.iter().filter(|_| is_next_ca && !had_root) {
+                if let Some(fact) = host.certificates.get_mut(path)
+                    && fact.chain == CheckResult::NotRun
                 {
                     fact.chain = CheckResult::Failed("issued by the former CA".to_owned());
                 }
@@ -148,7 +147,7 @@ impl Expected<'_> {
                 let unit = host.units.entry(name).or_default();
                 (unit.load_state, unit.unit_file_state) =
                     (LoadState::Loaded, UnitFileState::Enabled);
-                if target == "timers.target" {
+                if target == TIMERS {
                     (unit.active_state, unit.is_elapsed) = (ActiveState::Active, false);
                 }
             }

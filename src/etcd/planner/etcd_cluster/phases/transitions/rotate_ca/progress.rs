@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use formats::{etcd::quorum::Quorum, pki::role::Role};
 
+use crate::etcd_cluster::state::inputs::manifest::Manifest;
 use crate::{
     etcd_cluster::{
         change::{
@@ -167,13 +168,23 @@ fn is_rejoin_blocked(state: &ClusterState<'_>) -> bool {
 fn is_from_next(desired: &Desired, key: &NodeKey, host: &HostFacts, role: Role) -> bool {
     let stem = desired.certificate_stem(key, role.as_str());
     let certificate = host.certificates.get(&format!("{stem}.crt"));
+    let is_present = certificate.is_some_and(|fact| fact.present);
     let is_rejected = certificate.is_some_and(|fact| fact.chain.has_failed());
     // The chain was verified against the root named in the query, which at plan time is the old
     // CA's.
     match host.certificates.get(&desired.issuer.root_path()) {
         Some(root) => root.present && !is_rejected,
-        None => is_rejected,
+        None => is_rejected || (is_present && has_only_next_root(desired, host)),
     }
+}
+
+/// Whether a host was reinstalled during the rotation. No chain can be verified against the former
+/// root there.
+fn has_only_next_root(desired: &Desired, host: &HostFacts) -> bool {
+    let former = desired.change.former_issuer.as_ref();
+    let root = former.and_then(|former| host.certificates.get(&former.root_path()));
+    root.is_some_and(|root| !root.present)
+        && Manifest::on(host).is_some_and(|manifest| manifest.issuer == desired.issuer.name.as_str())
 }
 
 /// Whether a cluster in a CA's register no longer needs that CA, because all its certificates are
