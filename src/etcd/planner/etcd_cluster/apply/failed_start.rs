@@ -9,9 +9,11 @@ use crate::{
     name::NodeKey,
 };
 
-/// The command that moves the data of a node's member aside.
-pub fn discard_data(state: &ClusterState<'_>, key: &NodeKey) -> String {
-    discard_command(&state.desired.name, key, &running_config(state, key).disks, state.host(key))
+/// The command that moves the data of a node's member aside. There is none without the facts of its
+/// host, which give it a guard against a late use.
+pub fn discard_data(state: &ClusterState<'_>, key: &NodeKey) -> Option<String> {
+    let disks = &running_config(state, key).disks;
+    Some(discard_command(&state.desired.name, key, disks, state.host(key)?))
 }
 
 /// One hint for each likely cause.
@@ -35,10 +37,9 @@ pub fn start_hints(state: &ClusterState<'_>, is_bootstrapped: bool) -> Vec<Strin
     }
     if !is_bootstrapped {
         // etcd creates its WAL before it has parsed all options, and writes the member list later.
-        let command = |key| format!("\n  {}:\n  {}", desired.label(key), discard_data(state, key));
-        // Only the facts of a host give its command a guard against a late use.
-        let reachable = state.observed_nodes().filter(|key| state.host(key).is_some());
-        let commands: String = reachable.map(command).collect();
+        let command =
+            |key| Some(format!("\n  {}:\n  {}", desired.label(key), discard_data(state, key)?));
+        let commands: String = state.observed_nodes().filter_map(command).collect();
         hints.push(format!(
             "If an earlier start of this new cluster failed, its data has no member list. On each \
              host, stop the unit and move the data aside as root, then apply again:{commands}"

@@ -47,7 +47,7 @@ fn both_serve(state: &ClusterState<'_>) -> Option<Split> {
     let (key, smallest) = splits.min_by_key(|(_, etcd)| etcd.members.len())?;
     let others = healthy.iter().filter(|(_, other)| excludes(smallest, other));
     Some(Split::BothServe {
-        serving: discard(state, key),
+        serving: discard(state, key)?,
         others: others.map(|(key, _)| Location::of(state.desired, key)).collect(),
     })
 }
@@ -58,12 +58,11 @@ fn outnumbered(state: &ClusterState<'_>) -> Option<Split> {
     let keys = || state.nodes();
     let serving = keys().find(|key| state.is_healthy(key))?;
     let other = keys().find(|key| state.is_outdated(key) && !is_given_up(state, serving, key))?;
-    (state.members()?.len() < Quorum::of(state.desired.nodes.len()).size()).then(|| {
-        Split::Outnumbered {
-            serving: discard(state, serving),
-            other: Location::of(state.desired, other),
-        }
-    })
+    if state.members()?.len() >= Quorum::of(state.desired.nodes.len()).size() {
+        return None;
+    }
+    let other = Location::of(state.desired, other);
+    Some(Split::Outnumbered { serving: discard(state, serving)?, other })
 }
 
 /// Whether a node took no part in the restore that `serving` comes from. With that `restore` block,
@@ -113,11 +112,11 @@ fn excluded_majority(state: &ClusterState<'_>) -> Option<Split> {
         return None;
     }
     Some(Split::ExcludedMajority {
-        serving: discard(state, serving),
+        serving: discard(state, serving)?,
         voters,
         members: quorum.voters(),
         excluded: outside.iter().map(|key| Location::of(desired, key)).collect(),
-        first: discard(state, first),
+        first: discard(state, first)?,
     })
 }
 
@@ -140,23 +139,22 @@ fn forced_and_stopped(state: &ClusterState<'_>) -> Option<Split> {
         state.has_data(key)
             || (state.host(key).is_none() && !desired.change.new_nodes.contains(key))
     };
-    others.any(may_have_data).then(|| Split::ForcedAndStopped {
-        forced: discard(state, forced),
-        path: desired.configuration_path(forced),
-    })
+    if !others.any(may_have_data) {
+        return None;
+    }
+    let path = desired.configuration_path(forced);
+    Some(Split::ForcedAndStopped { forced: discard(state, forced)?, path })
 }
 
 /// The command expires with the next completed apply, which has either kept this side or replaced
 /// its data.
-fn discard(state: &ClusterState<'_>, key: &NodeKey) -> Discard {
+fn discard(state: &ClusterState<'_>, key: &NodeKey) -> Option<Discard> {
     let name = &state.desired.name;
-    let host = state.host(key);
-    let mut command = discard_command(name, key, &state.located(key).disks, host);
-    if let Some(host) = host {
-        let is_applied = leave::is_newer("%Y", &Generation::path(&names::owner(name)), host);
-        command = leave::unless_outdated(&is_applied, "an apply has completed since", &command);
-    }
-    Discard { node: Location::of(state.desired, key), command }
+    let host = state.host(key)?;
+    let command = discard_command(name, key, &state.located(key).disks, host);
+    let is_applied = leave::is_newer("%Y", &Generation::path(&names::owner(name)), host);
+    let command = leave::unless_outdated(&is_applied, "an apply has completed since", &command);
+    Some(Discard { node: Location::of(state.desired, key), command })
 }
 
 /// The only member waits for a second voter that never started. etcd refuses such an addition in

@@ -258,7 +258,7 @@ impl ClusterWork<'_> {
         if !error.failed_with(Kind::UnitFailed) || self.healthy_peer(key).is_err() {
             return error;
         }
-        let command = cluster::discard_data(&self.state(), key);
+        let Some(command) = cluster::discard_data(&self.state(), key) else { return error };
         let host = &self.hosts.target(key).host;
         HostError::refused(
             error.line(),

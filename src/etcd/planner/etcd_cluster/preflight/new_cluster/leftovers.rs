@@ -221,10 +221,10 @@ fn manual_removal(
 ) -> String {
     let name = &desired.name;
     let started = own_members(desired, left, probes).filter(|(.., has_run)| *has_run);
-    let commands = started.map(|(key, manifest, _)| {
-        let host = probes.get(key).and_then(Fact::known);
+    let commands = started.filter_map(|(key, manifest, _)| {
+        let host = probes.get(key)?.known()?;
         let command = discard_command(name, &manifest.node, &manifest.disks, host);
-        format!("  {}: {command}", desired.label(key))
+        Some(format!("  {}: {command}", desired.label(key)))
     });
     let commands: Vec<String> = commands.collect();
     if commands.is_empty() {

@@ -221,12 +221,11 @@ pub(crate) fn discard_command(
     cluster: &Name,
     key: &NodeKey,
     disks: &Disks,
-    host: Option<&HostFacts>,
+    host: &HostFacts,
 ) -> String {
     let paths = disks.paths(cluster, key);
     let command =
         format!("systemctl stop {} && {}", names::unit(cluster, key), paths.move_aside_command());
-    let Some(host) = host else { return command };
     // The birth time is 0 where the file system has none.
     let has_rejoined = leave::is_newer("%W", &format!("{}/member", paths.data), host);
     leave::unless_outdated(&has_rejoined, "the member has rejoined", &command)

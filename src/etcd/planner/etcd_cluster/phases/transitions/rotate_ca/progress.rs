@@ -184,7 +184,8 @@ fn has_only_next_root(desired: &Desired, host: &HostFacts) -> bool {
     let former = desired.change.former_issuer.as_ref();
     let root = former.and_then(|former| host.certificates.get(&former.root_path()));
     root.is_some_and(|root| !root.present)
-        && Manifest::on(host).is_some_and(|manifest| manifest.issuer == desired.issuer.name.as_str())
+        && Manifest::on(host)
+            .is_some_and(|manifest| manifest.issuer == desired.issuer.name.as_str())
 }
 
 /// Whether a cluster in a CA's register no longer needs that CA, because all its certificates are
