@@ -89,6 +89,8 @@ pub(super) fn fact(
                 .and_then(|tree| tree.first_misowned_path())
                 .map(|below| format!("{}/{}", query.path, below.display()))
                 .unwrap_or_default();
+            let database = fs::symlink_metadata(path.join("member/snap/db"));
+            fact.database_bytes = database.map_or(0, |database| database.len());
         }
         Kind::Directory
     } else if found.is_symlink() {

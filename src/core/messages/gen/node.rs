@@ -1311,6 +1311,9 @@ pub struct FileFact {
         ::prost::alloc::string::String,
         ::prost::alloc::string::String,
     >,
+    /// For a managed data directory, the size of the etcd database file in it; 0 if there is none.
+    #[prost(uint64, tag = "18")]
+    pub database_bytes: u64,
 }
 /// Nested message and enum types in `FileFact`.
 pub mod file_fact {

@@ -50,6 +50,7 @@ fn without_volatile_values(host: &HostFacts) -> HostFacts {
     host.sources.clear();
     for file in host.files.values_mut() {
         file.modified_ms = 0;
+        file.database_bytes = None;
         // Renewal changes the bytes of certificates and keys. Their relevant properties are
         // separate facts.
         if file.recorded_sha256.is_empty() {

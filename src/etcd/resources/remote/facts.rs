@@ -223,6 +223,7 @@ fn file(fact: proto::FileFact) -> Option<(String, FileFact)> {
         populated: fact.populated,
         is_created: fact.is_created,
         misowned_path: fact.misowned_path,
+        database_bytes: Some(fact.database_bytes).filter(|bytes| *bytes > 0),
         link_target: fact.link_target,
         secrets: fact
             .secrets

@@ -69,7 +69,8 @@ impl<'a> Rollout<'a> {
             announced.get_or_insert_default().extend(rollback);
         }
         let mut run = Run::new(self.machines.clone(), announced);
-        run.was_planned_without_quorum = self.view.known.members().is_none();
+        run.was_planned_without_quorum =
+            self.view.known.with_members_in_rotation().members().is_none();
         run
     }
 

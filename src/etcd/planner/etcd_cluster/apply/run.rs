@@ -157,7 +157,11 @@ impl Run {
         self.check_hosts(&desired, observed)?;
         let announced = self.announced.as_ref();
         let may_compact = announced.is_some_and(|all| all.grant(&Disruption::Compact).is_some());
-        let plan = self.plan(&desired, observed, may_compact)?;
+        let mut plan = self.plan(&desired, observed, may_compact)?;
+        if self.was_planned_without_quorum && announced.is_some() && plan.steps.is_empty() {
+            // The apply must not succeed while an alarm that its plan could not see rejects writes.
+            plan = self.plan(&desired, observed, true)?;
+        }
         self.check_consent(&desired, observed, plan)
     }
 

@@ -25,6 +25,28 @@ use crate::{
 /// Warns about the steps that the plan announces.
 pub(crate) fn warn(view: &View<Desired>, steps: &[Step], diagnostics: &mut Diagnostics) {
     warn_no_tolerance(view, steps, diagnostics);
+    warn_assumed_members(view, steps, diagnostics);
+}
+
+/// States what a plan cannot know if its apply has to restore the quorum first.
+fn warn_assumed_members(view: &View<Desired>, steps: &[Step], diagnostics: &mut Diagnostics) {
+    let known = view.known.with_members_in_rotation();
+    let restores_quorum =
+        |step: &Step| matches!(step, Step::AwaitHealthy { .. } | Step::ForceNewCluster { .. });
+    // A backup brings neither members nor alarms.
+    let replaces_data = |step: &Step| matches!(step, Step::RestoreMembers { .. });
+    if known.bootstrapped()
+        && known.members().is_none()
+        && steps.iter().any(restores_quorum)
+        && !steps.iter().any(replaces_data)
+    {
+        diagnostics.warning(
+            Path::NONE,
+            format!("Cluster {}: the plan assumes its member list and alarms", view.desired.name),
+            "No member with quorum has reported them. If the restored quorum reveals further \
+             disruptive work, the apply stops before it, and the next plan lists it.",
+        );
+    }
 }
 
 /// Refuses an update whose forecast has a step that would fail.

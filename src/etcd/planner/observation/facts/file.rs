@@ -54,6 +54,9 @@ pub struct FileFact {
     /// there is none, and in facts from older versions.
     #[serde(default, rename = "stranger")]
     pub misowned_path: String,
+    /// The size of the database file in a data directory, which a stopped member cannot report.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub database_bytes: Option<u64>,
     /// Target of a link.
     pub link_target: String,
     /// What the secrets file of a backup schedule holds. Empty in facts from older versions.

@@ -10,12 +10,9 @@ use super::Expected;
 use crate::{
     etcd_cluster::{
         names,
-        state::{
-            inputs::{
-                membership::{Standing, standing},
-                versions::running,
-            },
-            quota::is_nearly_full,
+        state::inputs::{
+            membership::{Standing, standing},
+            versions::running,
         },
         step::Step,
     },
@@ -132,19 +129,17 @@ impl Expected<'_> {
         }
     }
 
-    /// The answer of a member that has not answered before. Its database is like that of the
-    /// others, unless only its own can explain an alarm.
+    /// The answer of a member that has not answered before. It has the same keys as the others, and
+    /// its own file unless it has just received theirs.
     fn first_answer(&self, key: &NodeKey, model: &EtcdFact) -> EtcdFact {
-        let mut answer = model.clone();
-        let is_new = self
-            .facts
-            .host(key)
-            .is_some_and(|host| host.files.contains_key(&names::joining(&self.desired.name, key)));
-        let has_room = !is_nearly_full(self.desired, model.database_size_bytes);
-        if has_room && model.has_alarm(&Alarm::NoSpace) && !is_new {
-            answer.database_size_bytes = self.desired.quota_bytes();
+        let data = self.facts.located(self.desired, key).paths(key).data;
+        let own = self.facts.host(key).and_then(|host| host.files.get(&data)?.database_bytes);
+        EtcdFact {
+            database_size_bytes: own.unwrap_or(model.database_size_bytes),
+            // If no member reports how much is in use, a defragmentation may be worthwhile.
+            database_used_bytes: model.database_used_bytes.max(1),
+            ..model.clone()
         }
-        answer
     }
 
     fn answers(&self) -> impl Iterator<Item = &EtcdFact> {
@@ -255,11 +250,19 @@ impl Expected<'_> {
     }
 
     pub(super) fn force_new_cluster(&mut self, key: &NodeKey) {
+        let before = self.facts.member(key).cloned().unwrap_or_default();
         self.install_restored_data(key);
         self.found_cluster([key]);
         self.start(key);
         self.found_cluster([key]);
         self.serve(std::slice::from_ref(key));
+        // The member keeps its database, in which the alarms are stored.
+        for etcd in self.facts.responses_mut() {
+            etcd.alarms.clone_from(&before.alarms);
+            etcd.has_history = before.has_history;
+            etcd.database_size_bytes = before.database_size_bytes;
+            etcd.database_used_bytes = before.database_used_bytes;
+        }
     }
 
     fn found_cluster<'k>(&mut self, nodes: impl IntoIterator<Item = &'k NodeKey> + Clone) {

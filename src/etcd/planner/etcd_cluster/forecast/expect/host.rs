@@ -270,7 +270,9 @@ impl Expected<'_> {
                 host.files.remove(&path);
             }
             for path in paths.directories() {
-                host.files.entry(path).and_modify(|directory| directory.populated = false);
+                host.files.entry(path).and_modify(|directory| {
+                    (directory.populated, directory.database_bytes) = (false, None);
+                });
             }
             for unit in host.units.values_mut() {
                 unit.has_stale_data = false;

@@ -4,7 +4,9 @@ use formats::etcd::alarm::Alarm;
 
 use crate::{
     etcd_cluster::{
-        fixture::{desired, etcd_mut, id, key, lose, lose_data, observed, plan, silence, stop},
+        fixture::{
+            desired, etcd_mut, host_mut, id, key, lose, lose_data, observed, plan, silence, stop,
+        },
         step::Step,
     },
     observation::observed::Observed,
@@ -17,6 +19,9 @@ fn defragmented(sizes: [u64; 3], raiser: Option<&str>, fault: fn(&mut Observed))
         let etcd = etcd_mut(&mut facts, node);
         etcd.alarms.extend(raiser.map(|node| (id(&key(node)), Alarm::NoSpace)));
         (etcd.database_size_bytes, etcd.database_used_bytes) = (size << 20, 100 << 20);
+        let data = desired(3).paths(&key(node)).data;
+        let directory = host_mut(&mut facts, node).files.get_mut(&data).expect("a directory");
+        directory.database_bytes = Some(size << 20);
     }
     fault(&mut facts);
     let plan = plan(&desired(3), &facts);
@@ -42,8 +47,11 @@ fn announces_all_members_with_or_without_an_alarm() {
 }
 
 #[test]
-fn announces_a_stopped_member_that_has_raised_the_alarm() {
-    assert_eq!(defragmented([100, 100, 2040], Some("3"), |facts| stop(facts, "3")), "3");
+fn announces_a_stopped_member_whose_own_file_is_nearly_full() {
+    for raiser in [Some("3"), None] {
+        assert_eq!(defragmented([100, 100, 2040], raiser, |facts| stop(facts, "3")), "3");
+    }
+    assert_eq!(defragmented([2040, 2040, 100], None, |facts| stop(facts, "3")), "1 2");
 }
 
 #[test]
