@@ -56,7 +56,9 @@ fn other_than_drift(desired: &Desired, observed: &Observed) -> Vec<Problem> {
             );
         }
         if desired.is_enabled {
-            found.extend(host.lacks_latest_backup.then(|| missing_backup(&node, &record.object)));
+            if host.lacks_latest_backup.is(&true) {
+                found.push(missing_backup(&node, &record.object));
+            }
             found.extend(record.capacity.and_then(|count| large_retention(desired, key, count)));
         }
     }

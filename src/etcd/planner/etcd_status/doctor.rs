@@ -152,7 +152,7 @@ fn checks(state: &ClusterState<'_>, ca: Option<&Authority>) -> Vec<Check> {
             &|key| state.host(key).is_some(),
         ),
         check("disk latency", "no measurement on", &|key| {
-            state.member(key).is_some_and(|etcd| etcd.disk_ms.is_some())
+            state.member(key).is_some_and(|etcd| etcd.disk_ms.observed().is_some())
         }),
         Check {
             subject: format!("CA {}", state.desired.issuer.name),
@@ -191,7 +191,8 @@ fn hosts<'a>(
 /// One problem for each relevant journal line of a failed member. The last one has the action.
 fn unit_failure(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<Problem> {
     let unit = names::unit(&desired.name, key);
-    let log = host.units.get(&unit).map_or("", |unit| &unit.reason);
+    let log =
+        host.units.get(&unit).and_then(|unit| unit.reason.observed()).map_or("", String::as_str);
     let node = desired.label(key);
     let problem = |line| {
         Problem::new(ProblemKind::MemberUnhealthy, format!("{node}: {unit} logged: {line}"))
@@ -206,7 +207,7 @@ fn unit_failure(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<Probl
 }
 
 fn slow_disk(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Problem> {
-    let fsync_ms = host.etcd.as_ref()?.disk_ms?;
+    let fsync_ms = *host.etcd.as_ref()?.disk_ms.observed()?;
     (fsync_ms >= SLOW_FSYNC_MS).then(|| {
         let sentence = format!(
             "{}: WAL fsync takes up to {fsync_ms} ms; etcd recommends less than 10 ms",
@@ -228,7 +229,8 @@ fn stalled_member(state: &ClusterState<'_>, key: &NodeKey) -> Option<Problem> {
     let mut peers = state.healthy_nodes().map(|peer| &desired.nodes[peer].advertise);
     let peer = peers.find(|peer| host.connects_to(&host_port(peer, desired.peer_port)))?;
     let member = state.response(key)?;
-    let is_stalled = member.timed_out || state.member(key).is_some_and(|etcd| !etcd.is_learner);
+    let is_stalled =
+        member.timed_out.is(&true) || state.member(key).is_some_and(|etcd| !etcd.is_learner);
     (is_stalled && !state.is_healthy(key)).then(|| {
         let sentence = format!(
             "{} connects to its peers, but does not follow them. A link that connects and then \

@@ -48,7 +48,9 @@ pub fn refuse_former_host(view: &View, diagnostics: &mut Diagnostics) {
         return;
     }
     // An interrupted move or restore leaves neither a generation nor a backup schedule.
-    let has_served = host.generation.is_some() || host.scheduled_owners.contains(&desired.owner());
+    let scheduled = host.scheduled_owners.observed();
+    let has_served =
+        host.generation.is_some() || scheduled.is_some_and(|all| all.contains(&desired.owner()));
     let mut staying = desired.clone();
     staying.nodes.retain(|key, _| !joining.contains(key));
     let standby = copies::source(&staying, observed).and_then(|key| observed.host(key));
@@ -99,8 +101,10 @@ pub fn refuse_former_host(view: &View, diagnostics: &mut Diagnostics) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_step_ca::fixture::{bare, pair, pair_hosts, read, two};
-    use crate::lifecycle::on_hosts::OnHosts as _;
+    use crate::{
+        etcd_step_ca::fixture::{bare, pair, pair_hosts, read, two},
+        lifecycle::on_hosts::OnHosts as _,
+    };
 
     /// Node 1 moves from a wiped host to one that has an active copy.
     fn moving(change: impl Fn(&mut Desired, &mut HostFacts, &mut HostFacts)) -> View {
@@ -126,7 +130,8 @@ mod tests {
 
     #[test]
     fn a_standby_is_protected_while_it_is_unreachable_and_when_it_returns() {
-        let mut view = moving(|desired, active, _| active.scheduled_owners.push(desired.owner()));
+        let mut view =
+            moving(|desired, active, _| active.scheduled_owners.to_mut().push(desired.owner()));
         let unknown = Fact::Unknown("connection timed out".to_owned());
         *view.known.hosts.values_mut().next_back().expect("a standby") = unknown.clone();
         assert!(hint(&view).expect("a refusal").contains(" leave "));
@@ -168,7 +173,7 @@ mod tests {
         for (restores, has_served) in [(true, true), (true, false), (false, true)] {
             let refused = is_refused(|desired, active, standby| {
                 desired.restore = restores.then(|| "latest".to_owned());
-                active.scheduled_owners.extend(has_served.then(|| desired.owner()));
+                active.scheduled_owners.to_mut().extend(has_served.then(|| desired.owner()));
                 *standby = bare();
             });
             assert_eq!(refused, restores && has_served);

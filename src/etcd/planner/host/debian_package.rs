@@ -22,8 +22,8 @@ pub(crate) fn is_on(host: &HostFacts) -> bool {
 
 /// A `data_dir` outside the package's directory, to which a takeover can rename `data`.
 pub(crate) fn safe_data_dir(host: &HostFacts, data: &str) -> Option<String> {
-    let disk = host.space.get(data)?;
-    if disk.is_same_mount(host.space.get(SAFE_DATA_DIR)?)? {
+    let disk = host.space(data)?;
+    if disk.is_same_mount(host.space(SAFE_DATA_DIR)?)? {
         return Some(SAFE_DATA_DIR.to_owned());
     }
     let mount = Path::new(&disk.mount_point);
@@ -45,7 +45,13 @@ mod tests {
                 let mount_point = mount_point.to_owned();
                 (path.to_owned(), SpaceFact { device: 1, mount_point, ..SpaceFact::default() })
             });
-            safe_data_dir(&HostFacts { space: space.into(), ..HostFacts::default() }, data)
+            safe_data_dir(
+                &HostFacts {
+                    space: std::collections::BTreeMap::from(space).into(),
+                    ..HostFacts::default()
+                },
+                data,
+            )
         };
         assert_eq!(chosen("/var/lib/etcd/default", "/").as_deref(), Some(SAFE_DATA_DIR));
         assert_eq!(chosen("/srv/etcd", "/srv").as_deref(), Some("/srv/etcd-members"));

@@ -32,7 +32,7 @@ pub(crate) fn problem(name: &str, host: &HostFacts, data: &[&str]) -> Option<Pro
         ))
     };
     let (read_only, mut low): (Vec<_>, Vec<_>) =
-        host.space.iter().partition(|(_, space)| space.read_only);
+        host.space.observed()?.iter().partition(|(_, space)| space.read_only);
     if let Some((path, _)) = read_only.iter().find(|(path, _)| has_data(path)) {
         let hint = "Check `dmesg` for I/O errors, and repair or replace the disk.";
         return Some(problem("read-only", format!("It holds {path}")).hint(hint));
@@ -56,7 +56,7 @@ pub(crate) fn check(
     diagnostics: &mut Diagnostics,
 ) {
     for (path, bytes) in needs {
-        let Some(space) = host.space.get(*path) else {
+        let Some(space) = host.space(path) else {
             continue;
         };
         if space.read_only {
@@ -90,12 +90,14 @@ pub(crate) fn check(
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use super::*;
     use crate::observation::facts::SpaceFact;
 
     fn problems_of(space: SpaceFact) -> Vec<String> {
         let mut host = HostFacts::default();
-        host.space.insert(BINARIES.0.to_owned(), space);
+        host.space.to_mut().insert(BINARIES.0.to_owned(), space);
         let mut diagnostics = Diagnostics::default();
         check(
             "h",
@@ -128,7 +130,7 @@ mod tests {
             (path.to_owned(), SpaceFact { free_bytes, ..SpaceFact::default() })
         };
         let host = HostFacts {
-            space: [("/opt", 1 << 30), ("/data", 2 << 20)].map(space).into(),
+            space: BTreeMap::from([("/opt", 1 << 30), ("/data", 2 << 20)].map(space)).into(),
             ..HostFacts::default()
         };
         let full = problem("db1", &host, &[]).expect("a problem");
@@ -141,8 +143,10 @@ mod tests {
         let state = |free_mib: u64, total_gib: u64, read_only| {
             let (free_bytes, total_bytes) = (free_mib << 20, total_gib << 30);
             let space = SpaceFact { free_bytes, total_bytes, read_only, ..SpaceFact::default() };
-            let host =
-                HostFacts { space: [("/data".to_owned(), space)].into(), ..HostFacts::default() };
+            let host = HostFacts {
+                space: BTreeMap::from([("/data".to_owned(), space)]).into(),
+                ..HostFacts::default()
+            };
             problem("db1", &host, &["/data"]).map(|problem| problem.sentence)
         };
         assert_eq!(state(900, 10, false).as_deref(), Some("a disk of db1 is nearly full"));

@@ -50,7 +50,7 @@ pub(crate) fn cause_suffix(unit: Option<&UnitFact>) -> String {
 pub(crate) fn problems(name: &str, host: &HostFacts) -> Vec<Problem> {
     // For each unit, the explanation and what to remove.
     let mut causes = BTreeMap::<&String, (String, Vec<String>)>::new();
-    for Override { unit, path, settings } in &host.overrides {
+    for Override { unit, path, settings } in host.overrides.observed().into_iter().flatten() {
         let (cause, removals) = causes.entry(unit).or_default();
         let settings = settings.join(", ");
         let _ = write!(cause, "{path} changes {settings}. ");
@@ -78,7 +78,8 @@ pub(crate) fn problems(name: &str, host: &HostFacts) -> Vec<Problem> {
             ))
     };
     let deleted = host.units.values().flat_map(|fact| {
-        own(fact).into_iter().filter(|path| fact.deleted_drop_ins.iter().any(|gone| gone == path))
+        let deleted = fact.deleted_drop_ins.observed().map_or(&[][..], Vec::as_slice);
+        own(fact).into_iter().filter(|path| deleted.iter().any(|gone| gone == path))
     });
     let deleted = deleted.map(|path| {
         Problem::new(ProblemKind::DropIn, format!("systemd on {name} still applies {path}"))

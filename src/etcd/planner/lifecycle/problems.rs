@@ -24,7 +24,7 @@ pub fn diagnose<D: OnHosts>(desired: &D, observed: &Observed) -> Diagnosis {
             problems.extend(drop_in::problems(&node.host, host));
         }
     }
-    if let Some(period_ms) = &observed.period_ms {
+    if let Some(period_ms) = observed.period_ms.observed() {
         problems.extend(clock::problems(desired, observed, period_ms));
     }
     problems.extend(timer_helper::drift(desired, observed));

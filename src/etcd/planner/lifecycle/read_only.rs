@@ -62,7 +62,7 @@ impl LoginFiles {
                 .faults
                 .extend(Managed::of_root(&path, MODE).or_stricter(0).drift_if_created(host));
             let managed = host.files.remove(&path).filter(|file| !file.owner.is_empty());
-            found.digests.extend(managed.map(|file| file.sha256));
+            found.digests.to_mut().extend(managed.map(|file| file.sha256));
             host.deleted.remove(&path);
         }
         found
@@ -71,7 +71,7 @@ impl LoginFiles {
     /// Adds a fault if the files are intact, but from another configuration or provider version.
     pub fn compare(&mut self, files: &[RenderedFile]) {
         let expected: Vec<_> = files.iter().map(|file| sha256(file.content.as_bytes())).collect();
-        if self.is_current() && self.digests != expected {
+        if self.is_current() && self.digests.observed().is_some_and(|found| *found != expected) {
             self.faults.push("the read-only login is out of date".to_owned());
         }
     }

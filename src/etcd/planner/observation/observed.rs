@@ -13,7 +13,7 @@ use crate::{
     consent::Consent,
     name::NodeKey,
     observation::{
-        facts::{Fact, HostFacts},
+        facts::{Fact, HostFacts, Transient},
         generation::Digests,
         holdings::{Holding, Holdings, UNSAVED_PREFIX},
     },
@@ -50,7 +50,7 @@ pub struct Observed {
     restored_revision: Option<i64>,
     /// The controller's time from before to after the observation, if it was noted.
     #[serde(skip)]
-    pub period_ms: Option<RangeInclusive<i64>>,
+    pub period_ms: Transient<RangeInclusive<i64>>,
 }
 
 /// What a plan passes to its apply.
@@ -84,7 +84,7 @@ impl Observed {
 
     /// A fresh observation, with the period against which the hosts' clocks are checked.
     pub fn during(hosts: Facts, period_ms: RangeInclusive<i64>) -> Self {
-        Self { period_ms: Some(period_ms), ..Self::of(hosts) }
+        Self { period_ms: period_ms.into(), ..Self::of(hosts) }
     }
 
     /// Adds the last known machine IDs of the nodes that were not found, so that a refresh during

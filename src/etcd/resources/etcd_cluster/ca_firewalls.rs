@@ -5,9 +5,9 @@ use std::{collections::BTreeMap, time::Duration};
 use host::proto::ObserveRequest;
 use planner::{name::NodeKey, observation::facts::Fact};
 
-use crate::{
-    remote::hosts::observe_hosts,
-    remote::{facts::Facts, hosts::Hosts},
+use crate::remote::{
+    facts::Facts,
+    hosts::{Hosts, observe_hosts},
 };
 
 /// The result only improves a hint, and the CA's hosts may be down.
@@ -17,7 +17,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// there is such a host.
 pub(super) async fn add(ca: &Hosts, facts: &mut Facts) {
     let mut known = facts.values().filter_map(Fact::known);
-    if known.all(|host| !host.ca_connection.has_failed()) {
+    if known.all(|host| host.ca_connection_error().is_none()) {
         return;
     }
     let request = |key: &NodeKey| ObserveRequest {
@@ -28,14 +28,14 @@ pub(super) async fn add(ca: &Hosts, facts: &mut Facts) {
     let firewalls: BTreeMap<_, _> = answers
         .iter()
         .filter_map(|(key, fact)| {
-            Some((ca.target(key).host.clone(), fact.known()?.firewall.clone()?))
+            Some((ca.target(key).host.clone(), fact.known()?.firewall.observed()?.clone()?))
         })
         .collect();
     for fact in facts.values_mut() {
         if let Fact::Known(host) = fact
-            && host.ca_connection.has_failed()
+            && host.ca_connection_error().is_some()
         {
-            host.ca_firewalls.clone_from(&firewalls);
+            host.ca_firewalls = firewalls.clone().into();
         }
     }
 }

@@ -36,7 +36,8 @@ pub(super) async fn add(hosts: &Hosts, desired: &Desired, facts: &mut Facts) {
         let response = timeout(TIMEOUT, hosts.observe(key, request)).await;
         let response = response.ok().and_then(Result::ok).unwrap_or_default();
         let failed = |port| (port, Dial::Unreachable("the probe could not be made".to_owned()));
-        host.dials = dials.into_iter().map(failed).chain(facts::dials(&response)).collect();
+        *host.dials.to_mut() =
+            dials.into_iter().map(failed).chain(facts::dials(&response)).collect();
     });
     join_all(probes).await;
     listen(hosts, desired, &moving, 0).await;

@@ -78,7 +78,7 @@ async fn add_file_systems(hosts: &Hosts, desired: &Desired, observed: &mut Obser
         if let Ok(response) = answer
             && let Some(Fact::Known(host)) = observed.hosts.get_mut(key)
         {
-            host.space.extend(from_response(response, "").space);
+            host.space.to_mut().append(from_response(response, "").space.to_mut());
         }
     }
 }

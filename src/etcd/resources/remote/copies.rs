@@ -84,7 +84,8 @@ pub(crate) async fn add(
         if let Ok(Ok(response)) = response
             && let Some(Fact::Known(host)) = observed.hosts.get_mut(key)
         {
-            let member_revision = host.etcd.as_ref().map(|member| member.revision);
+            let member_revision =
+                host.etcd.as_ref().and_then(|member| member.revision.observed().copied());
             host.copies = Some(CopiesFact { member_revision, ..fact(response) });
         }
     }

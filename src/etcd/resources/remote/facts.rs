@@ -21,7 +21,7 @@ use planner::{
             AccountFact, Authentication, CaFact, CertificateFact, CheckResult, Dial, EtcdFact,
             FileFact, FileKind, Firewall, HostFacts, Installation, JournalFact, LoginFiles,
             MemberFact, MemberHealth, Override, OwnerFact, PortConflict, PortFact, PreviousCa,
-            Process, SpaceFact, TlsFault, UnitFact,
+            Process, SpaceFact, TlsFault, Transient, UnitFact,
         },
         generation::Generation,
     },
@@ -60,11 +60,11 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
         now_ms: host.now_ms,
         addresses: host.addresses,
         sources: addresses(response.sources),
-        dials,
-        firewall: response.firewall.and_then(firewall),
-        ca_firewalls: BTreeMap::new(),
+        dials: dials.into(),
+        firewall: response.firewall.and_then(firewall).into(),
+        ca_firewalls: Transient::Unknown,
         unresolved: response.unresolved,
-        loopback_names: host.loopback_names.into_iter().collect(),
+        loopback_names: Transient::Observed(host.loopback_names.into_iter().collect()),
         deleted: deleted.collect(),
         files: response.files.into_iter().filter_map(file).collect(),
         units: response
@@ -76,15 +76,17 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
             .collect(),
         certificates: response.certificates.into_iter().map(certificate).collect(),
         healthy_remote_voters: remote_readers(&response.etcd, MemberHealth::Healthy),
-        leaderless_remote_voters: remote_readers(&response.etcd, MemberHealth::NoLeader),
+        leaderless_remote_voters: remote_readers(&response.etcd, MemberHealth::NoLeader).into(),
         etcd: response.etcd.into_iter().next().map(etcd),
         old_members: BTreeMap::new(),
         etcd_in_rotation: None,
         copies: None,
         ca: response.cas.into_iter().next().map(ca),
         ports: response.ports.into_iter().filter_map(port).collect(),
-        overrides: entry.iter().flat_map(|fact| &fact.overrides).cloned().map(drop_in).collect(),
-        lacks_latest_backup: entry.as_ref().is_some_and(|fact| fact.lacks_latest_backup),
+        overrides: Transient::Observed(
+            entry.iter().flat_map(|fact| &fact.overrides).cloned().map(drop_in).collect(),
+        ),
+        lacks_latest_backup: entry.as_ref().is_some_and(|fact| fact.lacks_latest_backup).into(),
         changed_ms: entry.as_ref().map_or(0, |fact| fact.changed_ms),
         installation: response
             .installation
@@ -107,13 +109,20 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
         } else {
             String::new()
         },
-        space: response.space.into_iter().map(space).collect(),
-        ca_connection: CheckResult::reported(response.issuers.pop().map(|issuer| issuer.error)),
+        space: Transient::Observed(response.space.into_iter().map(space).collect()),
+        ca_connection: Transient::from_option(
+            response
+                .issuers
+                .pop()
+                .map(|issuer| if issuer.error.is_empty() { Ok(()) } else { Err(issuer.error) }),
+        ),
         users: users().map(|user| user.name.clone()).collect(),
-        accounts: users().map(account).collect(),
-        processes: response
-            .has_all_processes
-            .then(|| response.processes.into_iter().map(process).collect()),
+        accounts: Transient::Observed(users().map(account).collect()),
+        processes: Transient::from_option(
+            response
+                .has_all_processes
+                .then(|| response.processes.into_iter().map(process).collect()),
+        ),
         jobs: response.jobs,
         backup_jobs: response.backup_jobs,
         ca_backup_jobs: response.ca_backup_jobs,
@@ -121,7 +130,7 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
             && response.scheduled_owners.iter().any(|other| other.starts_with("etcd_step_ca/")),
         has_backup_schedule: response.has_all_processes
             && response.scheduled_owners.iter().any(|other| other == owner),
-        scheduled_owners: response.scheduled_owners,
+        scheduled_owners: response.scheduled_owners.into(),
         port_conflicts: response
             .port_conflicts
             .into_iter()
@@ -242,12 +251,12 @@ fn unit(fact: proto::UnitFact) -> (String, UnitFact) {
         active_since_ms: fact.active_since_ms,
         executable_sha256: fact.executable_sha256,
         drop_ins: fact.drop_ins,
-        deleted_drop_ins: fact.deleted_drop_ins,
+        deleted_drop_ins: fact.deleted_drop_ins.into(),
         exec_start: fact.exec_start,
         user: fact.user,
         runs_as: fact.runs_as,
-        reason: host::lines(&fact.reason).join("\n"),
-        setup_error: host::lines(&fact.setup_error).join("; "),
+        reason: host::lines(&fact.reason).join("\n").into(),
+        setup_error: host::lines(&fact.setup_error).join("; ").into(),
         has_stale_data: fact.has_stale_data,
         loaded_edits: fact.loaded_edits.into_iter().map(|edit| (edit.path, edit.content)).collect(),
         has_other_arguments: fact.has_other_arguments,
@@ -291,10 +300,11 @@ pub(crate) fn etcd(fact: proto::EtcdFact) -> EtcdFact {
             proto::TlsFault::UnknownIssuer => Some(TlsFault::UnknownIssuer),
             proto::TlsFault::InvalidServer => Some(TlsFault::InvalidServer),
             proto::TlsFault::UnusableFile => Some(TlsFault::UnusableFile),
-        },
-        peer: None,
+        }
+        .into(),
+        peer: Transient::Unknown,
         reachable: fact.reachable,
-        timed_out: fact.timed_out,
+        timed_out: fact.timed_out.into(),
         error: fact.error,
         cluster_id: fact.cluster_id,
         member_id: fact.member_id,
@@ -314,13 +324,14 @@ pub(crate) fn etcd(fact: proto::EtcdFact) -> EtcdFact {
             .collect(),
         database_size_bytes: u64::try_from(fact.database_size_bytes).unwrap_or_default(),
         database_used_bytes: u64::try_from(fact.database_size_in_use_bytes).unwrap_or_default(),
-        disk_ms: fact.disk_ms,
-        revision: fact.revision,
+        disk_ms: Transient::from_option(fact.disk_ms),
+        // etcd's first revision is 1.
+        revision: Transient::from_option(Some(fact.revision).filter(|revision| *revision > 0)),
         position: fact.position.map(|proto::LogPosition { revision, first_index, last_index }| {
             Position { revision, first_index, last_index, leader_id: fact.leader_id }
         }),
-        cluster_version: fact.cluster_version,
-        storage_version: fact.storage_version,
+        cluster_version: fact.cluster_version.into(),
+        storage_version: fact.storage_version.into(),
         downgrade_target: fact.downgrade_target,
         data_hash: fact.data_hash,
         has_history: fact.has_history,

@@ -27,16 +27,15 @@ mod unfinished;
 
 use std::{cmp::Ordering, collections::BTreeSet, fmt};
 
+pub use advice::Advice;
+pub(crate) use advice::{recovery_warning, uncompared_backups};
+pub(crate) use disk::replaces_old_directories;
+pub use disk::{find_database, has_unmanaged_data, old_directories};
 use formats::{
     backup::{BucketCopy, folder},
     etcd::identity::ClusterIdentity,
     timestamp::rfc3339,
 };
-
-pub use advice::Advice;
-pub(crate) use advice::{recovery_warning, uncompared_backups};
-pub(crate) use disk::replaces_old_directories;
-pub use disk::{find_database, has_unmanaged_data, old_directories};
 pub(crate) use history::of_same_history;
 pub use route::{Instruction, recover_command};
 
@@ -296,8 +295,8 @@ fn in_data_directory(
     copy.incarnation = Some(manifest.identity().incarnation);
     let status = state.member(key);
     let stored = host.copies.as_ref().and_then(|copies| copies.member_revision);
-    // etcd's first revision is 1.
-    let reported = status.map(|status| status.revision.max(stored.unwrap_or_default()));
+    let reported = status.and_then(|status| status.revision.observed().copied().or(stored));
+    // Earlier facts may have stored 0 for a member that has not reported its revision.
     if let Some(revision) = reported.filter(|revision| *revision > 0) {
         copy.revision = Revision::Exact(revision);
     }

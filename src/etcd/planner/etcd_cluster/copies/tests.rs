@@ -48,7 +48,7 @@ fn survivor(is_running: bool, backup: BucketCopy) -> Observed {
     without_quorum(&mut facts);
     lose(&mut facts, "2");
     lose(&mut facts, "3");
-    etcd_mut(&mut facts, "1").revision = 50;
+    etcd_mut(&mut facts, "1").revision = 50.into();
     if !is_running {
         stop(&mut facts, "1");
     }

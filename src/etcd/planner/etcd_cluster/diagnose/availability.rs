@@ -143,8 +143,9 @@ fn lost_quorum(state: &ClusterState<'_>) -> Problem {
 /// A member that runs but does not respond. An apply only waits for it, because a restart could
 /// hurt one that is merely overloaded. Without a quorum, a starting member does not respond either.
 pub(super) fn hung_member(state: &ClusterState<'_>, key: &NodeKey) -> Option<Problem> {
-    let is_hung =
-        state.response(key)?.timed_out && state.members().is_some() && state.origin(key).is_none();
+    let is_hung = state.response(key)?.timed_out.is(&true)
+        && state.members().is_some()
+        && state.origin(key).is_none();
     let host = &state.desired.nodes[key].host;
     let unit = names::unit(&state.desired.name, key);
     is_hung.then(|| {

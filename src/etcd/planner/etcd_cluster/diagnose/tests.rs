@@ -5,14 +5,16 @@ use formats::{
 };
 
 use crate::{
-    etcd_cluster::fixture::{
-        desired, etcd_mut, host_mut, key, lose, observed, planned, silence, stop, unit_mut, warned,
-        without_quorum,
+    etcd_cluster::{
+        fixture::{
+            desired, etcd_mut, host_mut, key, lose, observed, planned, silence, stop, unit_mut,
+            warned, without_quorum,
+        },
+        state::cluster::ClusterState,
     },
-    etcd_cluster::state::cluster::ClusterState,
     lifecycle::{on_hosts::OnHostsExt as _, problems},
     observation::{
-        facts::{CheckResult, MemberFact, Override, UnitFact},
+        facts::{MemberFact, Override, UnitFact},
         observed::Observed,
     },
     problem::ProblemKind,
@@ -36,7 +38,7 @@ fn warns_about_a_member_that_times_out_but_not_one_that_refuses() {
     check(|observed| silence(observed, "2"), &expect![""]);
     let hang = |observed: &mut Observed| {
         silence(observed, "2");
-        etcd_mut(observed, "2").timed_out = true;
+        etcd_mut(observed, "2").timed_out = true.into();
     };
     check(
         hang,
@@ -182,7 +184,7 @@ fn warns_once_about_hosts_that_cannot_reach_the_ca() {
     let closed = |observed: &mut Observed| {
         for node in ["2", "3"] {
             host_mut(observed, node).ca_connection =
-                CheckResult::Failed("https://10.0.1.10:9000: connection refused".to_owned());
+                Err("https://10.0.1.10:9000: connection refused".to_owned()).into();
         }
     };
     check(
@@ -211,17 +213,25 @@ fn expect_in_every_view(words: &str, change: impl Fn(&mut Observed)) {
 #[test]
 fn all_views_report_a_full_disk_a_drop_in_and_a_divergence() {
     expect_in_every_view("a disk of 10.0.1.12 is full", |facts| {
-        host_mut(facts, "2").space.entry("/var/lib/etcd".to_owned()).or_default().free_bytes =
-            19 << 20;
+        host_mut(facts, "2")
+            .space
+            .to_mut()
+            .entry("/var/lib/etcd".to_owned())
+            .or_default()
+            .free_bytes = 19 << 20;
     });
     expect_in_every_view("a drop-in overrides a.timer", |facts| {
         let [unit, path, setting] = ["a.timer", "/a.conf", "OnCalendar"].map(str::to_owned);
-        host_mut(facts, "2").overrides.push(Override { unit, path, settings: vec![setting] });
+        host_mut(facts, "2").overrides.to_mut().push(Override {
+            unit,
+            path,
+            settings: vec![setting],
+        });
     });
     expect_in_every_view("still applies /a.service.d/a.conf", |facts| {
         let unit = unit_mut(facts, "2");
         unit.drop_ins = vec!["/a.service.d/a.conf".to_owned()];
-        unit.deleted_drop_ins.clone_from(&unit.drop_ins);
+        unit.deleted_drop_ins = unit.drop_ins.clone().into();
     });
     expect_in_every_view("node 3 (10.0.1.13) has diverged from that of another member", |facts| {
         for (node, revision) in [("1", 52), ("3", 32)] {

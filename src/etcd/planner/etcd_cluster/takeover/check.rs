@@ -149,7 +149,7 @@ pub(crate) fn check_change(
             continue;
         };
         // A member that is merely down is reported as unhealthy.
-        let runs_etcd = host.processes.as_ref().is_some_and(|all| !all.is_empty());
+        let runs_etcd = host.processes.observed().is_some_and(|all| !all.is_empty());
         let refusal = if runs_etcd { Origin::find(desired, key, host).err() } else { None };
         let refusal = refusal.map(|Diagnostic { cause: why, hint, .. }| (why, hint));
         // The helper queries the member with the copies. The apply renews them, and stops no member
@@ -245,7 +245,7 @@ fn other_file_system(
 ) -> Option<(String, String)> {
     let from = &origin.data;
     let to = desired.paths(key).data;
-    (!host.space.get(from)?.is_same_mount(host.space.get(&to)?)?).then(|| {
+    (!host.space(from)?.is_same_mount(host.space(&to)?)?).then(|| {
         (
             format!(
                 "{from} and {to} are on different file systems, and the data is moved rather than \

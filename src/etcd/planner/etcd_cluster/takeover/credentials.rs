@@ -86,7 +86,7 @@ pub(super) fn options_of_origin(origin: &Origin, host: &HostFacts) -> Option<Val
 
 /// Why the member's certificates or etcd's authentication prevent a takeover, and a hint.
 pub(crate) fn access_refusal(options: &Values, etcd: &EtcdFact) -> Option<(String, String)> {
-    let defect = match etcd.tls_fault {
+    let defect = match etcd.tls_fault() {
         Some(TlsFault::UnknownIssuer | TlsFault::InvalidServer) => {
             Some("the member's server certificate cannot be verified")
         }

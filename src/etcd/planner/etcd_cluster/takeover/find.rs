@@ -67,7 +67,7 @@ impl Origin {
     pub fn find(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Result<Self, Diagnostic> {
         let node = &desired.nodes[key];
         let url = desired.peer_url(node);
-        let processes = host.processes.as_deref().unwrap_or_default();
+        let processes = host.processes.observed().map_or(&[][..], Vec::as_slice);
         let all: Vec<_> = processes.iter().map(|process| (process, options_of(process))).collect();
         let client_url = desired.client_url(node);
         let has_peer_url = |options: &Values| urls(options, BOOTSTRAP_URLS).any(|own| own == url);

@@ -10,7 +10,7 @@ use crate::{
         },
     },
     etcd_status::fixture::schedule,
-    observation::facts::{CheckResult, Dial, Firewall},
+    observation::facts::{Dial, Firewall},
 };
 
 fn diagnosed(change: impl Fn(&mut Observed)) -> String {
@@ -34,13 +34,13 @@ fn each_finding_has_its_action() {
     let findings = diagnosed(|observed| {
         stop(observed, "2");
         unit_mut(observed, "2").reason =
-            "failed to read WAL\nwal: max entry size limit exceeded".to_owned();
-        etcd_mut(observed, "1").disk_ms = Some(64);
+            "failed to read WAL\nwal: max entry size limit exceeded".to_owned().into();
+        etcd_mut(observed, "1").disk_ms = 64.into();
         let first = host_mut(observed, "1");
         first.now_ms += 90_000;
-        first.ca_connection = CheckResult::Failed("connection refused".to_owned());
+        first.ca_connection = Err("connection refused".to_owned()).into();
         let port = "10.0.1.13:2380".to_owned();
-        first.dials.insert(port, Dial::Unreachable("timed out".to_owned()));
+        first.dials.to_mut().insert(port, Dial::Unreachable("timed out".to_owned()));
     });
     expect![[r#"
         warning: node 1 (10.0.1.11) cannot reach the CA main
@@ -62,9 +62,12 @@ fn each_finding_has_its_action() {
 #[test]
 fn a_blocked_client_port_is_a_finding_of_its_own() {
     let findings = diagnosed(|observed| {
-        host_mut(observed, "3").firewall = Some(Firewall::Ufw);
+        host_mut(observed, "3").firewall = Some(Firewall::Ufw).into();
         let port = "10.0.1.13:2379".to_owned();
-        host_mut(observed, "1").dials.insert(port, Dial::Unreachable("no answer".to_owned()));
+        host_mut(observed, "1")
+            .dials
+            .to_mut()
+            .insert(port, Dial::Unreachable("no answer".to_owned()));
     });
     assert!(findings.starts_with("warning: 10.0.1.13:2379 cannot be reached"), "{findings}");
     assert!(findings.contains("run `ufw allow 2379/tcp` as root"), "{findings}");
@@ -95,7 +98,7 @@ fn a_host_that_waits_for_its_turn_is_not_drained() {
 fn a_link_that_connects_and_stalls_points_to_the_mtu() {
     let findings = diagnosed(|observed| {
         etcd_mut(observed, "3").linearizable = false;
-        host_mut(observed, "3").dials.insert("10.0.1.11:2380".to_owned(), Dial::Accepted);
+        host_mut(observed, "3").dials.to_mut().insert("10.0.1.11:2380".to_owned(), Dial::Accepted);
     });
     assert!(findings.contains("MTU") && findings.contains("tracepath -n 10.0.1.11"));
 }
@@ -104,8 +107,7 @@ fn a_link_that_connects_and_stalls_points_to_the_mtu() {
 fn a_stopped_ca_comes_before_its_symptom_and_is_no_firewall() {
     let desired = desired(3);
     let mut observed = observed(&desired);
-    host_mut(&mut observed, "1").ca_connection =
-        CheckResult::Failed("connection refused".to_owned());
+    host_mut(&mut observed, "1").ca_connection = Err("connection refused".to_owned()).into();
     let ca = Authority {
         standbys: Vec::new(),
         backups: Vec::new(),

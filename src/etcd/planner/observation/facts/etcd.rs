@@ -7,7 +7,7 @@ use formats::etcd::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::check_result::CheckResult;
+use super::{check_result::CheckResult, transient::Transient};
 
 /// The status of the local member.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -16,9 +16,9 @@ pub struct EtcdFact {
     /// Whether it responded.
     pub reachable: bool,
     /// Whether a request timed out even with the long timeout for slow hosts, as opposed to being
-    /// refused. Not stored.
+    /// refused.
     #[serde(skip)]
-    pub timed_out: bool,
+    pub timed_out: Transient<bool>,
     pub error: String,
     pub cluster_id: u64,
     /// The member's own ID.
@@ -36,22 +36,22 @@ pub struct EtcdFact {
     /// How much of that is in use; the rest is free space in the file.
     #[serde(default)]
     pub database_used_bytes: u64,
-    /// An upper bound on nearly all of its recent WAL fsync durations, if measured. Not stored.
+    /// An upper bound on nearly all of its recent WAL fsync durations, if measured.
     #[serde(skip)]
-    pub disk_ms: Option<u32>,
-    /// Revision of its key-value store. Not stored.
+    pub disk_ms: Transient<u32>,
+    /// Revision of its key-value store.
     #[serde(skip)]
-    pub revision: i64,
+    pub revision: Transient<i64>,
     /// Set for a voter with quorum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub position: Option<Position>,
     /// The cluster version, which follows the oldest member. Not stored, because it changes a few
     /// seconds after an upgrade.
     #[serde(skip)]
-    pub cluster_version: String,
-    /// The storage schema version; empty before 3.6. Not stored.
+    pub cluster_version: Transient<String>,
+    /// The storage schema version; empty before 3.6.
     #[serde(skip)]
-    pub storage_version: String,
+    pub storage_version: Transient<String>,
     /// The target version of a downgrade in progress; empty if there is none.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub downgrade_target: String,
@@ -77,10 +77,10 @@ pub struct EtcdFact {
     pub authentication: Authentication,
     /// Not stored, because a rejected connection may also just close.
     #[serde(skip)]
-    pub tls_fault: Option<TlsFault>,
+    pub tls_fault: Transient<Option<TlsFault>>,
     /// The response from its peer URL. Only asked of an old member, before the first join.
     #[serde(skip)]
-    pub peer: Option<Box<Self>>,
+    pub peer: Transient<Box<Self>>,
 }
 
 impl EtcdFact {
@@ -92,6 +92,11 @@ impl EtcdFact {
             leader_id: self.leader_id,
             is_linearizable: self.linearizable,
         })
+    }
+
+    /// Why the TLS connection has failed, if that was observed.
+    pub(crate) fn tls_fault(&self) -> Option<TlsFault> {
+        *self.tls_fault.observed()?
     }
 
     /// The peer URLs that the member list has for the member that responded.

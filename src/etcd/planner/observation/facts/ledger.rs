@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::transient::Transient;
+
 /// The ledger's entry of the resource.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct OwnerFact {
@@ -45,7 +47,7 @@ pub struct LoginFiles {
     /// Drift sentences, without the node.
     pub(crate) faults: Vec<String>,
     #[serde(skip)]
-    pub(crate) digests: Vec<String>,
+    pub(crate) digests: Transient<Vec<String>>,
 }
 
 impl LoginFiles {

@@ -1,8 +1,9 @@
 //! Facts that were observed on hosts. A fact may be out of date as soon as it is observed.
 //!
 //! A host that did not respond is [`Fact::Unknown`]. On one that did, a value that was not
-//! requested is `None`, and a check that was not made is [`CheckResult::NotRun`]. Timestamps are
-//! Unix time in milliseconds. The JSON of these types is a stored format.
+//! requested is `None`, a check that was not made is [`CheckResult::NotRun`], and a value that is
+//! not stored is [`Transient`]. Timestamps are Unix time in milliseconds. The JSON of these types is
+//! a stored format.
 
 mod check_result;
 mod copies;
@@ -12,22 +13,23 @@ mod ledger;
 mod network;
 mod pki;
 mod service;
+mod transient;
 
 use std::collections::{BTreeMap, BTreeSet};
-
-use formats::etcd::configuration::Configuration;
-pub use formats::etcd::health::MemberHealth;
-pub use planning::fact::Fact;
-use serde::{Deserialize, Serialize};
 
 pub use check_result::CheckResult;
 pub use copies::{CopiesFact, DatabaseFact};
 pub use etcd::{Authentication, EtcdFact, MemberFact, TlsFault};
 pub use file::{FileFact, FileKind, SpaceFact};
+use formats::etcd::configuration::Configuration;
+pub use formats::etcd::health::MemberHealth;
 pub use ledger::{Installation, JournalFact, LoginFiles, OwnerFact};
 pub use network::{Dial, Firewall, PortConflict, PortFact};
 pub use pki::{CaFact, CertificateFact, PreviousCa};
+pub use planning::fact::Fact;
+use serde::{Deserialize, Serialize};
 pub use service::{AccountFact, Override, Process, UnitFact};
+pub use transient::Transient;
 
 /// One host, as reported by its helper.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -50,21 +52,20 @@ pub struct HostFacts {
     /// versions.
     #[serde(default)]
     pub sources: Vec<String>,
-    /// Names that the host's `/etc/hosts` maps only to a loopback address, with that address. Not
-    /// stored.
+    /// Names that the host's `/etc/hosts` maps only to a loopback address, with that address.
     #[serde(skip)]
-    pub loopback_names: BTreeMap<String, String>,
+    pub loopback_names: Transient<BTreeMap<String, String>>,
     /// Files and directories by path; absent ones are not listed.
     pub files: BTreeMap<String, FileFact>,
     /// The paths that the ledger lists but that do not exist.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub deleted: BTreeSet<String>,
-    /// The drop-ins that change the resource's units. Not stored.
+    /// The drop-ins that change the resource's units.
     #[serde(skip)]
-    pub overrides: Vec<Override>,
-    /// Whether the schedule's latest backup was a local file that no longer exists. Not stored.
+    pub overrides: Transient<Vec<Override>>,
+    /// Whether the schedule's latest backup was a local file that no longer exists.
     #[serde(skip)]
-    pub lacks_latest_backup: bool,
+    pub lacks_latest_backup: Transient<bool>,
     /// `None` in facts from older versions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub installation: Option<Installation>,
@@ -87,9 +88,9 @@ pub struct HostFacts {
     #[serde(default, rename = "heard", skip_serializing_if = "BTreeSet::is_empty")]
     pub healthy_remote_voters: BTreeSet<u64>,
     /// IDs of voters on other hosts that completed a read but reported no leader, as during an
-    /// election. They are serving, although their votes cannot be relied on. Not stored.
+    /// election. They are serving, although their votes cannot be relied on.
     #[serde(skip)]
-    pub leaderless_remote_voters: BTreeSet<u64>,
+    pub leaderless_remote_voters: Transient<BTreeSet<u64>>,
     /// The responses of the members of a cluster that is being migrated, by the endpoint that this
     /// host queried.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -113,35 +114,34 @@ pub struct HostFacts {
     pub users: Vec<String>,
     /// Details of those users. Not stored, because they matter only when a user is chosen.
     #[serde(skip)]
-    pub accounts: BTreeMap<String, AccountFact>,
+    pub accounts: Transient<BTreeMap<String, AccountFact>>,
     /// Whether the helper that timers run exists and starts. `None` in facts from older versions.
     #[serde(default)]
     pub timer_helper: Option<bool>,
     /// The version of the timers' helper, if it is a different build from this provider's helper.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub other_timer_helper: String,
-    /// The result for each `address:port` that this host has dialled. Not stored.
+    /// The result for each `address:port` that this host has dialled.
     #[serde(skip)]
-    pub dials: BTreeMap<String, Dial>,
-    /// The host firewall, if it was requested and detected. Not stored.
+    pub dials: Transient<BTreeMap<String, Dial>>,
+    /// The host firewall, if it was requested and detected.
     #[serde(skip)]
-    pub firewall: Option<Firewall>,
+    pub firewall: Transient<Option<Firewall>>,
     /// Advertised names of other members that do not resolve on this host.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unresolved: Vec<String>,
     /// File systems, by a path on them. Not stored, because free space changes constantly.
     #[serde(skip)]
-    pub space: BTreeMap<String, SpaceFact>,
-    /// Whether a renewal could reach the CA from this host. Not stored.
+    pub space: Transient<BTreeMap<String, SpaceFact>>,
+    /// Whether a renewal could reach the CA from this host.
     #[serde(skip)]
-    pub ca_connection: CheckResult,
-    /// The firewalls on the CA's hosts, by host. Only observed if `ca_connection` has failed. Not
-    /// stored.
+    pub ca_connection: Transient<Result<(), String>>,
+    /// The firewalls on the CA's hosts, by host. Only observed if `ca_connection` has failed.
     #[serde(skip)]
-    pub ca_firewalls: BTreeMap<String, Firewall>,
-    /// Every running etcd, managed or not. Requested only for a takeover, and not stored.
+    pub ca_firewalls: Transient<BTreeMap<String, Firewall>>,
+    /// Every running etcd, managed or not. Requested only for a takeover.
     #[serde(skip)]
-    pub processes: Option<Vec<Process>>,
+    pub processes: Transient<Vec<Process>>,
     /// The cron jobs, timers and renewers that other tools run for etcd.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub jobs: Vec<String>,
@@ -151,7 +151,7 @@ pub struct HostFacts {
     /// The clusters and CAs that this host's schedules back up. Not stored, because a schedule is
     /// created after them, and would make their next refresh differ.
     #[serde(skip)]
-    pub scheduled_owners: Vec<String>,
+    pub scheduled_owners: Transient<Vec<String>>,
     /// Whether an `etcd_backup_schedule` backs the resource up from this host. Only set during a
     /// takeover.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -171,12 +171,33 @@ pub struct HostFacts {
 impl HostFacts {
     /// Whether this host has dialled an `address:port`, and was connected.
     pub(crate) fn connects_to(&self, port: &str) -> bool {
-        self.dials.get(port) == Some(&Dial::Accepted)
+        self.dial(port) == Some(&Dial::Accepted)
+    }
+
+    /// The result for an `address:port`, if this host has dialled it.
+    pub(crate) fn dial(&self, port: &str) -> Option<&Dial> {
+        self.dials.observed()?.get(port)
+    }
+
+    /// The file system of a path, if it was observed.
+    pub(crate) fn space(&self, path: &str) -> Option<&SpaceFact> {
+        self.space.observed()?.get(path)
+    }
+
+    /// Why a renewal could not reach the CA from this host, if that was observed.
+    pub fn ca_connection_error(&self) -> Option<&str> {
+        self.ca_connection.observed()?.as_ref().err().map(String::as_str)
+    }
+
+    /// The remote voters that were observed to serve without a leader. A plan knows of none, and an
+    /// apply observes them again before it relies on their absence.
+    pub(crate) fn electing_voters(&self) -> impl Iterator<Item = u64> {
+        self.leaderless_remote_voters.observed().into_iter().flatten().copied()
     }
 
     /// The etcd process of a unit, if it was observed.
     pub(crate) fn process(&self, unit: &str) -> Option<&Process> {
-        self.processes.as_ref()?.iter().find(|process| process.unit == unit)
+        self.processes.observed()?.iter().find(|process| process.unit == unit)
     }
 
     /// The options in a member's configuration file, if its content was observed.

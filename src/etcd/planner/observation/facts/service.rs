@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use formats::unit_state::{ActiveState, LoadState, UnitFileState};
 use serde::{Deserialize, Serialize};
 
+use super::transient::Transient;
+
 /// A running etcd process.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Process {
@@ -51,9 +53,9 @@ pub struct UnitFact {
     pub executable_sha256: String,
     /// Drop-ins that systemd applies.
     pub drop_ins: Vec<String>,
-    /// The drop-ins that no longer exist, but stay in effect until systemd is reloaded. Not stored.
+    /// The drop-ins that no longer exist, but stay in effect until systemd is reloaded.
     #[serde(skip)]
-    pub deleted_drop_ins: Vec<String>,
+    pub deleted_drop_ins: Transient<Vec<String>>,
     /// The service's effective commands, including drop-ins. Empty in facts from older versions.
     #[serde(default)]
     pub exec_start: Vec<String>,
@@ -65,11 +67,10 @@ pub struct UnitFact {
     pub runs_as: String,
     /// The last journal message about why it is down. Not stored, because it changes constantly.
     #[serde(skip)]
-    pub reason: String,
-    /// Why systemd could not set up its process. Only observed together with `reason`, and never
-    /// stored.
+    pub reason: Transient<String>,
+    /// Why systemd could not set up its process. Only observed together with `reason`.
     #[serde(skip)]
-    pub setup_error: String,
+    pub setup_error: Transient<String>,
     /// Whether it is an active timer that will never fire again. A timer whose service is running
     /// does not count, although systemd shows no next run for it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

@@ -110,6 +110,6 @@ async fn add_peer_responses(
     for member in members {
         let unanswered =
             || EtcdFact { error: "its host did not answer".to_owned(), ..EtcdFact::default() };
-        member.peer = Some(Box::new(peers.next().map_or_else(unanswered, facts::etcd)));
+        member.peer = Box::new(peers.next().map_or_else(unanswered, facts::etcd)).into();
     }
 }

@@ -190,11 +190,12 @@ impl ClusterWork<'_> {
         let observed = self.diagnose().await;
         let unit = names::unit(&self.desired.name, key);
         let unit_fact = observed.host(key).and_then(|host| host.units.get(&unit));
-        if let Some(fact) = unit_fact.filter(|fact| !fact.setup_error.is_empty()) {
+        let setup_error = unit_fact.and_then(|unit| unit.setup_error.observed());
+        if let Some(error) = setup_error.filter(|error| !error.is_empty()) {
             *lock_ignoring_poison(&self.waiting) = None;
             let host = &self.hosts.target(key).host;
             return HostError::refused(
-                format!("{}; {condition}", fact.setup_error),
+                format!("{error}; {condition}"),
                 format!(
                     "correct the setting that `systemctl cat {unit}` shows on {host}, and apply \
                      again."
@@ -220,7 +221,7 @@ impl ClusterWork<'_> {
             return HostError::NotYet(condition);
         }
         *lock_ignoring_poison(&self.waiting) = None;
-        let reason = unit_fact.map_or("", |unit| &unit.reason);
+        let reason = unit_fact.and_then(|unit| unit.reason.observed()).map_or("", String::as_str);
         let log_excerpt = match reason {
             "" => String::new(),
             reason => format!(". etcd logged:{}", host::indented(reason)),

@@ -299,8 +299,8 @@ impl Expected<'_> {
         let Some(lowest) = running.iter().copied().chain(target).min() else { return };
         let line = Version::new(3, lowest, 0).to_string();
         for etcd in self.facts.responses_mut() {
-            etcd.cluster_version.clone_from(&line);
-            etcd.storage_version.clone_from(&line);
+            etcd.cluster_version = line.clone().into();
+            etcd.storage_version = line.clone().into();
             if running.iter().all(|minor| *minor == lowest) {
                 etcd.downgrade_target.clear();
             }

@@ -27,7 +27,7 @@ use crate::{
     },
     host::{expected::Access, item::Item},
     name::NodeKey,
-    observation::facts::{CertificateFact, CheckResult, FileKind, UnitFact},
+    observation::facts::{CertificateFact, CheckResult, FileKind, Transient, UnitFact},
     release::{archive::Project, binaries::archive_mismatch, version},
 };
 
@@ -215,7 +215,7 @@ impl Expected<'_> {
         self.trust_issuer(key);
         self.on_host(key, |host| {
             host.port_conflicts.clear();
-            host.processes = None;
+            host.processes = Transient::Unknown;
         });
         self.start(key);
     }

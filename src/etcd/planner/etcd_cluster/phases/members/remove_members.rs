@@ -117,7 +117,7 @@ fn in_order_of_removal<'a>(state: &'a ClusterState<'_>) -> Vec<(&'a Former, &'a 
     // Learners come first, then dead members, which count towards the quorum size. A plan does not
     // observe the former host of a moving node, so such a node keeps its position.
     listed.sort_by_key(|(former, member)| {
-        let is_electing = |host: &HostFacts| host.leaderless_remote_voters.contains(&member.id);
+        let is_electing = |host: &HostFacts| host.electing_voters().any(|id| id == member.id);
         let is_removed_later = healthy.contains(&member.id)
             || state.hosts().any(is_electing)
             || state.desired.nodes.contains_key(&former.key);
@@ -412,7 +412,7 @@ mod tests {
             changed(|desired| desired.nodes.retain(|node, _| *node == key("1")));
         let (second, host) =
             (crate::etcd_cluster::fixture::id(&key("2")), host_mut(&mut observed, "1"));
-        host.leaderless_remote_voters.insert(second);
+        host.leaderless_remote_voters.to_mut().insert(second);
         let state = ClusterState::new(&desired, &observed);
         let listed = in_order_of_removal(&state);
         assert_eq!(

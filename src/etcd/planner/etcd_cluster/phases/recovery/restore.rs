@@ -487,7 +487,7 @@ mod tests {
             2 * BUMP,
             "no member reports its revision"
         );
-        etcd_mut(&mut facts, "2").revision = BUMP + 70;
+        etcd_mut(&mut facts, "2").revision = (BUMP + 70).into();
         assert_eq!(revision_bump(&second, &facts, 0, 0), 2 * BUMP + 70);
         mark(&mut facts, "3", "second", false);
         assert_eq!(

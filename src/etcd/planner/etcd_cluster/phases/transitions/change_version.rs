@@ -19,7 +19,7 @@ use crate::{
         state::{cluster::ClusterState, hosts::unobserved::why_unobserved},
     },
     name::NodeKey,
-    observation::facts::EtcdFact,
+    observation::facts::{EtcdFact, Transient},
     release::version::{self, Line},
 };
 
@@ -72,7 +72,9 @@ fn describe_next_hop(previous: &Version, next: &Version) -> String {
 /// Whether a member works as the minor version `line`, such as `3.6`, and stores its data in that
 /// format.
 pub fn has_settled(etcd: &EtcdFact, line: &str) -> bool {
-    let is_of = |text: &str| text == line || text.starts_with(&format!("{line}."));
+    let is_of = |version: &Transient<String>| {
+        version.observed().is_some_and(|text| text == line || text.starts_with(&format!("{line}.")))
+    };
     // A member of 3.5 does not report the format of its data.
     is_of(&etcd.cluster_version)
         && (etcd.version.starts_with("3.5.") || is_of(&etcd.storage_version))
@@ -318,8 +320,8 @@ mod tests {
         let set_versions = |facts: &mut Observed, cluster: &str, target: &str| {
             for node in ["1", "2", "3"] {
                 let etcd = etcd_mut(facts, node);
-                cluster.clone_into(&mut etcd.cluster_version);
-                cluster.clone_into(&mut etcd.storage_version);
+                cluster.clone_into(etcd.cluster_version.to_mut());
+                cluster.clone_into(etcd.storage_version.to_mut());
                 target.clone_into(&mut etcd.downgrade_target);
             }
         };

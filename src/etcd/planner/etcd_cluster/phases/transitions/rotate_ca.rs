@@ -211,7 +211,7 @@ pub(crate) fn clean_up(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec
 fn check_unreachable_members(state: &ClusterState<'_>) -> Option<Diagnostic> {
     let remote: BTreeSet<u64> = state
         .hosts()
-        .flat_map(|host| &host.healthy_remote_voters | &host.leaderless_remote_voters)
+        .flat_map(|host| host.healthy_remote_voters.iter().copied().chain(host.electing_voters()))
         .collect();
     let mut unresponsive = unreachable_nodes(state);
     let key = unresponsive.find(|key| match state.standing(key) {

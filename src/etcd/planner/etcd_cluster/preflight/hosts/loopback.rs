@@ -12,8 +12,9 @@ pub(crate) fn problems(state: &ClusterState<'_>) -> Vec<Problem> {
     let mut found = Vec::new();
     for (key, node) in &state.desired.nodes {
         let name = &node.advertise;
-        let mapped =
-            state.host(key).and_then(|host| host.loopback_names.get(&name.to_ascii_lowercase()));
+        let mapped = state
+            .host(key)
+            .and_then(|host| host.loopback_names.observed()?.get(&name.to_ascii_lowercase()));
         let Some(mapped) = mapped.filter(|to| **to != address::loopback(node.address).to_string())
         else {
             continue;
@@ -36,9 +37,8 @@ pub(crate) fn problems(state: &ClusterState<'_>) -> Vec<Problem> {
 #[cfg(test)]
 #[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
 mod tests {
-    use model::Diagnostics;
-
     use expect_test::expect;
+    use model::Diagnostics;
 
     use super::*;
     use crate::{
@@ -58,7 +58,7 @@ mod tests {
         let mut facts = observed(&desired);
         let map = |facts: &mut Observed, to: &str| {
             let names = [("db1.example".to_owned(), to.to_owned())];
-            host_mut(facts, "1").loopback_names = names.into();
+            host_mut(facts, "1").loopback_names.to_mut().extend(names);
         };
         map(&mut facts, "127.0.1.1");
         expect![[r#"

@@ -15,7 +15,7 @@ pub(crate) fn check_user(state: &ClusterState<'_>, diagnostics: &mut Diagnostics
     let own = names::owner(&desired.name);
     for (key, node) in &desired.nodes {
         let host = state.host(key);
-        let Some(account) = host.and_then(|host| host.accounts.get(user)) else {
+        let Some(account) = host.and_then(|host| host.accounts.observed()?.get(user)) else {
             continue;
         };
         if account.uid == 0 {

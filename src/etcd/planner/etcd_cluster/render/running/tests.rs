@@ -137,7 +137,7 @@ fn rejects_a_user_that_belongs_to_another_owner() {
             uid,
             owners: owners.iter().map(|owner| (*owner).to_owned()).collect(),
         };
-        host_mut(&mut facts, "3").accounts = [
+        *host_mut(&mut facts, "3").accounts.to_mut() = [
             ("toor", account(0, &[])),
             ("etcd", account(998, &["etcd_cluster/events", "etcd_cluster/k8s"])),
             ("etcd-events", account(997, &["etcd_cluster/events"])),

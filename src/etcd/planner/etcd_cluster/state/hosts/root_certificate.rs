@@ -74,13 +74,13 @@ pub(crate) fn check_root(
 
 /// Nodes whose hosts cannot reach the CA to renew certificates, with the reason.
 pub(crate) fn without_ca<'a>(state: &'a ClusterState<'_>) -> Vec<(&'a NodeKey, &'a str)> {
-    state.nodes().filter_map(|key| Some((key, state.host(key)?.ca_connection.error()?))).collect()
+    state.nodes().filter_map(|key| Some((key, state.host(key)?.ca_connection_error()?))).collect()
 }
 
 /// How to open the CA's port to the host of `key`; `None` if no firewall was detected on the CA's
 /// hosts.
 pub(crate) fn ca_firewall_advice(state: &ClusterState<'_>, key: &NodeKey) -> Option<String> {
-    let firewalls = &state.host(key)?.ca_firewalls;
+    let firewalls = state.host(key)?.ca_firewalls.observed()?;
     let hosts = firewalls.iter().map(|(host, found)| (host.as_str(), Some(found)));
     (!firewalls.is_empty()).then(|| firewall::advice(hosts, &[state.desired.issuer.port]))
 }

@@ -119,7 +119,7 @@ impl Observed {
     pub fn highest_revision(&self) -> i64 {
         let mut revisions = Vec::from_iter(self.restored_revision());
         for host in self.hosts.values().filter_map(Fact::known) {
-            revisions.extend(host.etcd.as_ref().map(|member| member.revision));
+            revisions.extend(host.etcd.as_ref().and_then(|member| member.revision.observed()));
             let Some(copies) = &host.copies else { continue };
             revisions.extend(copies.member_revision);
             revisions.extend(copies.databases.iter().map(|database| database.revision));

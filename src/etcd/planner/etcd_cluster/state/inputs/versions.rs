@@ -53,10 +53,13 @@ pub(crate) fn change_format(desired: &Desired, observed: &Observed) -> Option<St
     });
     let runs_newer = members.iter().any(|etcd| minor(&etcd.version) > configured);
     let writes_newer = members.iter().any(|etcd| {
-        let is_unreported = etcd.cluster_version.is_empty();
-        is_unreported
-            || minor(&etcd.cluster_version) > configured
-            || minor(&etcd.storage_version) > configured
+        let (Some(cluster), Some(storage)) =
+            (etcd.cluster_version.observed(), etcd.storage_version.observed())
+        else {
+            // A plan announces the step, which the apply skips if it has taken effect.
+            return true;
+        };
+        cluster.is_empty() || minor(cluster) > configured || minor(storage) > configured
     });
     let mut keys = desired.nodes.keys();
     let node = keys.find(|key| observed.is_healthy(key))?;

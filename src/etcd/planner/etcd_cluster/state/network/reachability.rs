@@ -52,8 +52,7 @@ fn is_rejected(state: &ClusterState<'_>, from: &NodeKey, to: &NodeKey, port: u16
     let node = &state.desired.nodes[to];
     let listens = state.host(to).is_some_and(|host| host.connects_to(&own_port(node, port)));
     let advertised = host_port(&node.advertise, port);
-    listens
-        && state.host(from).is_some_and(|host| host.dials.get(&advertised) == Some(&Dial::Refused))
+    listens && state.host(from).is_some_and(|host| host.dial(&advertised) == Some(&Dial::Refused))
 }
 
 /// Why no further member may move to another port or address: peers cannot reach one that has
@@ -103,7 +102,7 @@ fn blocked_connections<'a>(state: &'a ClusterState<'_>, number: u16) -> BlockedC
             if is_rejected(state, caller, key, number) {
                 return Some((caller, REJECTED));
             }
-            let Dial::Unreachable(why) = state.host(caller)?.dials.get(&port)? else { return None };
+            let Dial::Unreachable(why) = state.host(caller)?.dial(&port)? else { return None };
             Some((caller, why.as_str()))
         });
         let callers: Vec<_> = callers.collect();
@@ -129,7 +128,7 @@ pub fn firewall_hint(state: &ClusterState<'_>) -> String {
 /// The commands that open `ports` on the hosts where the first of them is blocked.
 fn advice(state: &ClusterState<'_>, ports: &[u16]) -> String {
     let hosts = blocked_connections(state, ports[0]).into_keys().map(|key| {
-        let detected = state.host(key).and_then(|host| host.firewall.as_ref());
+        let detected = state.host(key).and_then(|host| host.firewall.observed()?.as_ref());
         (&*state.desired.nodes[key].host, detected)
     });
     firewall::advice(hosts, ports)
@@ -191,12 +190,13 @@ mod tests {
         let mut close = |from: &str, to: &str| {
             host_mut(&mut facts, from)
                 .dials
+                .to_mut()
                 .insert(to.to_owned(), Dial::Unreachable("no answer".to_owned()));
         };
         close("1", "10.0.1.13:2380");
         close("2", "10.0.1.13:2380");
         close("3", "10.0.1.12:2380");
-        host_mut(&mut facts, "3").firewall = Some(Firewall::Ufw);
+        host_mut(&mut facts, "3").firewall = Some(Firewall::Ufw).into();
         let mut diagnostics = Diagnostics::default();
         admit(&ClusterState::new(&desired, &facts), None, &mut diagnostics);
         let reported = diagnostics.0.pop().expect("a warning");
@@ -234,10 +234,10 @@ mod tests {
         let desired = desired.with_previous(&before);
         let mut facts = observed(&before);
         let port = "10.0.1.12:2480".to_owned();
-        host_mut(&mut facts, "1").dials.insert(port.clone(), Dial::Refused);
+        host_mut(&mut facts, "1").dials.to_mut().insert(port.clone(), Dial::Refused);
         assert_eq!(cut_off(&ClusterState::new(&desired, &facts), &[&key("2")]), [""; 0]);
         assert_eq!(peer_port_blocker(&ClusterState::new(&desired, &facts)), None);
-        host_mut(&mut facts, "2").dials.insert(port, Dial::Accepted);
+        host_mut(&mut facts, "2").dials.to_mut().insert(port, Dial::Accepted);
         expect![[r#"
             blocked: 10.0.1.12:2480 cannot be reached from 10.0.1.11 (the port is open, but a firewall rejects the connection); open TCP ports 2480 and 2379 between all hosts of the cluster, and 2379 to its clients. No host firewall was detected on 10.0.1.12, so check the security group or network firewall
         "#]].assert_eq(&planned(&desired, &facts));

@@ -96,7 +96,7 @@ fn response<'a>(state: &'a ClusterState<'_>, endpoint: &str) -> Result<&'a EtcdF
 }
 
 fn connection_hint(desired: &Desired, etcd: &EtcdFact) -> String {
-    match etcd.tls_fault {
+    match etcd.tls_fault() {
         Some(TlsFault::ClientRejected) => format!(
             "The member does not accept clients of issuer's CA. Append that CA's root to \
              trusted-ca-file of the old members, and remove client-cert-allowed-hostname. \
@@ -120,8 +120,8 @@ fn connection_hint(desired: &Desired, etcd: &EtcdFact) -> String {
 /// Why a learner could not connect to an old member's peer URL. Other defects of a peer certificate
 /// are for etcd to judge.
 fn unreachable_peer(node: &str, endpoint: &str, etcd: &EtcdFact) -> Option<String> {
-    let peer = etcd.peer.as_deref()?;
-    match peer.tls_fault {
+    let peer = etcd.peer.observed()?;
+    match peer.tls_fault() {
         Some(TlsFault::UnknownIssuer) => Some(format!(
             "the CA of issuer did not sign the peer certificate of the member at {endpoint}, and \
              new members trust one CA for peers and clients. Use take_over instead, or \

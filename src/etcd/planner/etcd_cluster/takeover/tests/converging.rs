@@ -107,8 +107,7 @@ fn dependent_units_block_converging_unless_they_are_retired_or_replaced() {
         ("step-renew-k8s-peer.service", "Requires"),
     ];
     let dependents = dependents.map(|(unit, directive)| (unit.to_owned(), directive.to_owned()));
-    host_mut(&mut observed, "2").processes.get_or_insert_default()[0].dependents =
-        dependents.clone().into();
+    host_mut(&mut observed, "2").processes.to_mut()[0].dependents = dependents.clone().into();
     let mut next = requested(3);
     next.adoption.retired = vec![(key("2"), "backup.timer".to_owned())];
     let errors = converge_errors(&before, &next, &observed);
@@ -120,8 +119,7 @@ fn dependent_units_block_converging_unless_they_are_retired_or_replaced() {
     assert!(diagnostics(&before, &observed).contains("which blocks converging"));
 
     let mut observed = previous_tool(&next);
-    host_mut(&mut observed, "2").processes.get_or_insert_default()[0].dependents =
-        dependents.into();
+    host_mut(&mut observed, "2").processes.to_mut()[0].dependents = dependents.into();
     assert!(
         diagnostics(&next, &observed)
             .starts_with("Converging would stop other services on 10.0.1.12")
@@ -133,11 +131,11 @@ fn lost_options_block_converging_until_they_are_accepted() {
     let (before, mut observed) = adopted();
     let host = host_mut(&mut observed, "1");
     host.addresses.push("10.0.9.9".to_owned());
-    let process = &mut host.processes.get_or_insert_default()[0];
+    let process = &mut host.processes.to_mut()[0];
     process.configuration += "enable-v2: true\nmax-txn-ops: 1024\n\
         listen-client-urls: https://0.0.0.0:2379,https://localhost:2379,http://127.0.0.1:4001\n";
     // Without a second address, a wildcard serves nothing more.
-    host_mut(&mut observed, "2").processes.get_or_insert_default()[0].configuration +=
+    host_mut(&mut observed, "2").processes.to_mut()[0].configuration +=
         "listen-client-urls: https://[::]:2379\n";
     let mut next = requested(3);
     expect![[r#"
@@ -159,7 +157,7 @@ fn lost_options_block_converging_until_they_are_accepted() {
 #[test]
 fn any_dropped_option_blocks_converging_unless_it_is_harmless_or_kept() {
     let (before, mut observed) = adopted();
-    let process = &mut host_mut(&mut observed, "3").processes.get_or_insert_default()[0];
+    let process = &mut host_mut(&mut observed, "3").processes.to_mut()[0];
     process.configuration += "client-crl-file: /etc/clients.crl\npeer-cert-allowed-cn: peer\n\
         tls-min-version: TLS1.3\nan-option-of-the-future: 7\nlog-level: debug\ncors: '*'\n";
     let mut next = requested(3);

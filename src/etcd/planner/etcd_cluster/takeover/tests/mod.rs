@@ -71,7 +71,7 @@ fn process(desired: &Desired, key: &NodeKey) -> Process {
 /// Hosts on which etcd-ansible runs all members.
 fn previous_tool(desired: &Desired) -> Observed {
     observed_as(desired, |desired, key| HostFacts {
-        processes: Some(vec![process(desired, key)]),
+        processes: vec![process(desired, key)].into(),
         etcd: host(desired, key).etcd,
         ..bare(desired, key)
     })
@@ -140,7 +140,7 @@ fn members_are_prepared_and_then_taken_over_one_at_a_time() {
     .assert_eq(&planned(&desired, &observed));
     take(&desired, &mut observed, "2");
     // The apply was interrupted after it stopped the member.
-    host_mut(&mut observed, "3").processes.get_or_insert_default().clear();
+    host_mut(&mut observed, "3").processes.to_mut().clear();
     silence(&mut observed, "3");
     expect![[r#"
         take over node 3 from etcd-k8s-3.service with one restart; the cluster keeps serving, unless another member fails
@@ -302,7 +302,7 @@ fn comments_and_a_missing_client_cert_auth_change_nothing() {
     let desired = requested(1);
     let mut observed = previous_tool(&desired);
     let before = diagnostics(&desired, &observed);
-    let text = &mut host_mut(&mut observed, "1").processes.get_or_insert_default()[0].configuration;
+    let text = &mut host_mut(&mut observed, "1").processes.to_mut()[0].configuration;
     *text = text.replace("  client-cert-auth: true\n", "").replace('\n', " # a comment\n");
     assert_eq!(diagnostics(&desired, &observed), before);
 }
@@ -331,7 +331,7 @@ fn reads_kubespray_environment_variables() {
         ..Process::default()
     };
     assert_eq!(options_of(&process).len(), variables.len());
-    host_mut(&mut observed, "1").processes = Some(vec![process]);
+    host_mut(&mut observed, "1").processes = vec![process].into();
     let origin = Origin::find(&desired, &key("1"), host_mut(&mut observed, "1")).expect("a member");
     assert_eq!((&*origin.unit, &*origin.data), ("etcd.service", "/var/lib/etcd"));
     assert_eq!(origin.roots, ["/etc/ssl/etcd/ssl/ca.pem"]);
@@ -433,7 +433,7 @@ fn reports_dropped_listeners_and_limits_and_refuses_a_port_in_use() {
     let mut desired = requested(1).with(|next| next.metrics_port = Some(9100));
     desired.adoption.accepted_losses = vec!["peer-cert-allowed-cn".to_owned()];
     let mut observed = previous_tool(&desired);
-    host_mut(&mut observed, "1").processes.get_or_insert_default()[0].configuration +=
+    host_mut(&mut observed, "1").processes.to_mut()[0].configuration +=
         "  allowed-cn: member\nlisten-client-urls: https://0.0.0.0:2379\n";
     let message = diagnostics(&desired, &observed);
     assert!(

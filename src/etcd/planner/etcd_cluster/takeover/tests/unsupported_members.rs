@@ -9,9 +9,9 @@ fn refusal(change: impl Fn(&mut Process, &mut HostFacts)) -> String {
     let desired = requested(1);
     let mut observed = previous_tool(&desired);
     let host = host_mut(&mut observed, "1");
-    let mut process = host.processes.get_or_insert_default().remove(0);
+    let mut process = host.processes.to_mut().remove(0);
     change(&mut process, host);
-    host.processes.get_or_insert_default().push(process);
+    host.processes.to_mut().push(process);
     diagnostics(&desired, &observed)
 }
 
@@ -157,12 +157,12 @@ fn refuses_unsupported_members_with_a_hint() {
 fn refuses_data_on_another_file_system() {
     let desired = requested(1);
     let mut observed = previous_tool(&desired);
-    let text = &mut host_mut(&mut observed, "1").processes.get_or_insert_default()[0].configuration;
+    let text = &mut host_mut(&mut observed, "1").processes.to_mut()[0].configuration;
     *text = text.replace("/var/lib/etcd/etcd-k8s-1/", "/data/etcd");
     for (device, is_refused) in [(1, false), (2, true), (0, false)] {
         let space = &mut host_mut(&mut observed, "1").space;
-        space.entry("/data/etcd".to_owned()).or_default().device = device;
-        space.entry("/var/lib/etcd/etcd-k8s-1".to_owned()).or_default().device = 1;
+        space.to_mut().entry("/data/etcd".to_owned()).or_default().device = device;
+        space.to_mut().entry("/var/lib/etcd/etcd-k8s-1".to_owned()).or_default().device = 1;
         let text = diagnostics(&desired, &observed);
         assert_eq!(text.contains("different file systems"), is_refused, "{text}");
     }

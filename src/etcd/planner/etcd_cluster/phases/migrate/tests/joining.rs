@@ -151,12 +151,12 @@ fn a_tls_fault_names_its_side_and_a_route() {
     ] {
         let mut observed = prepared(false);
         edit_old(&mut observed, OLD[1], |etcd| {
-            etcd.peer.get_or_insert_default().tls_fault = fault;
+            etcd.peer.to_mut().tls_fault = fault.into();
         });
         let text = planned(&joining(), &observed);
         assert!(text.contains(of_peers), "{text}");
         stop_old(&mut observed, OLD[1]);
-        edit_old(&mut observed, OLD[1], |etcd| etcd.tls_fault = fault);
+        edit_old(&mut observed, OLD[1], |etcd| etcd.tls_fault = fault.into());
         let text = planned(&joining(), &observed);
         assert!(text.contains(of_clients), "{text}");
     }

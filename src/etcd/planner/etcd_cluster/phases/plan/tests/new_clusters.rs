@@ -10,7 +10,6 @@ use crate::{
         spec::restore::Restore,
     },
     host::item::Item,
-    observation::facts::CheckResult,
 };
 
 #[test]
@@ -129,15 +128,14 @@ fn creation_is_blocked_if_a_host_cannot_reach_the_ca() {
     }
     assert!(planned(&desired, &observed).contains("start"));
     host_mut(&mut observed, "2").ca_connection =
-        CheckResult::Failed("https://10.0.1.10:9000 did not answer within 4 s".to_owned());
+        Err("https://10.0.1.10:9000 did not answer within 4 s".to_owned()).into();
     expect![[r#"
         blocked: node 2 (10.0.1.12) cannot reach the CA main, so it could not renew its certificates: https://10.0.1.10:9000 did not answer within 4 s. Allow it to connect to that port, and apply again
     "#]].assert_eq(&planned(&desired, &observed));
     // An existing cluster is not blocked, and can still be changed.
     check(
         |observed| {
-            host_mut(observed, "2").ca_connection =
-                CheckResult::Failed("connection refused".to_owned());
+            host_mut(observed, "2").ca_connection = Err("connection refused".to_owned()).into();
         },
         &expect![[""]],
     );

@@ -1,7 +1,6 @@
 use expect_test::{Expect, expect};
 
 use super::*;
-use crate::lifecycle::on_hosts::OnHosts as _;
 use crate::{
     etcd_cluster::{
         blocker::{Blocker, Location, Obstacle},
@@ -18,7 +17,7 @@ use crate::{
             network::peer_urls::update,
         },
     },
-    lifecycle::check::Stage,
+    lifecycle::{check::Stage, on_hosts::OnHosts as _},
     observation::{
         facts::{CheckResult, Dial, PortFact},
         observed::Observed,
@@ -270,6 +269,7 @@ fn refuses_ports_in_use_and_missing_addresses() {
     let directory_drift = |observed: &mut Observed| {
         host_mut(observed, "1")
             .dials
+            .to_mut()
             .insert("10.0.1.12:2480".to_owned(), Dial::Unreachable("no answer".to_owned()));
     };
     assert_eq!(diagnostics(&other_ports, &directory_drift), ["Members would not reach each other"]);
@@ -349,11 +349,11 @@ fn a_member_does_not_start_on_a_clone_while_the_original_listens() {
         refuse_duplicates(&ClusterState::new(&desired, observed), &mut diagnostics);
         diagnostics.has_errors()
     };
-    host_mut(&mut observed, "1").dials.insert("10.0.1.13:2380".to_owned(), Dial::Accepted);
+    host_mut(&mut observed, "1").dials.to_mut().insert("10.0.1.13:2380".to_owned(), Dial::Accepted);
     assert!(!is_refused(&observed), "the machine still has that address");
     host_mut(&mut observed, "3").addresses = vec!["10.0.2.13".to_owned()];
     assert!(is_refused(&observed));
-    host_mut(&mut observed, "1").dials.clear();
+    host_mut(&mut observed, "1").dials.to_mut().clear();
     assert!(!is_refused(&observed));
 }
 

@@ -263,7 +263,7 @@ fn a_member_that_serves_is_not_left_behind() {
 fn a_member_that_serves_during_an_election_is_not_left_behind() {
     let (configured, mut facts) = (moving(), observed(&desired(3)));
     lose(&mut facts, "3");
-    host_mut(&mut facts, "1").leaderless_remote_voters.insert(id(&key("3")));
+    host_mut(&mut facts, "1").leaderless_remote_voters.to_mut().insert(id(&key("3")));
     assert!(check_unreachable_members(&ClusterState::new(&configured, &facts)).is_some());
 }
 
@@ -294,7 +294,7 @@ fn no_certificate_is_requested_from_a_lost_ca() {
     let stage = &configurations(&ClusterState::new(&configured, &facts))[0];
     for fact in facts.hosts.values_mut() {
         if let Fact::Known(host) = fact {
-            host.ca_connection = CheckResult::Failed("connection refused".to_owned());
+            host.ca_connection = Err("connection refused".to_owned()).into();
         }
     }
     let steps = plan_without_ca(stage, &facts).steps;
