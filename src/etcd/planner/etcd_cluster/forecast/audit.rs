@@ -7,7 +7,7 @@
 use crate::{
     etcd_cluster::{
         apply::run::Run,
-        blocker::sentences,
+        blocker::{Blocker, sentences},
         change::Desired,
         forecast::{
             expect::{expect, without_member_id},
@@ -22,8 +22,8 @@ use crate::{
 /// Follows the waves of one stage of an apply.
 #[derive(Default)]
 pub struct Audit {
-    /// The last wave that was more than a wait, and the facts that are expected after it.
-    last: Option<(Vec<Step>, Observed)>,
+    /// The last plan whose wave was more than a wait, and the facts that it was based on.
+    last: Option<(Plan, Observed)>,
 }
 
 /// A wave that differs from the expected one.
@@ -49,27 +49,51 @@ impl Audit {
         if is_wait(&plan.wave()) {
             return None;
         }
-        let wave = with_its_wait(plan);
-        let next = wave.iter().fold(facts.clone(), |facts, step| expect(desired, step, facts));
-        let (after, mut expected) = self.last.replace((plan.wave(), next))?;
-        let mut waited = Vec::new();
-        let (expected, blocked) = loop {
-            adopt_leader(&mut expected, facts);
-            let plan = match run.next(desired, &expected) {
-                Ok(plan) => plan,
-                Err(refusal) => break (Vec::new(), vec![refusal.cause]),
-            };
-            let wave = plan.wave();
-            if !is_wait(&wave) || wave == waited {
-                break (wave, sentences(&plan.blocked));
+        let (last, before) = self.last.replace((plan.clone(), facts.clone()))?;
+        let observed = comparable(plan);
+        let mut surprise = None;
+        // The members may or may not have been healthy again when they were observed.
+        for steps in [last.wave(), with_its_wait(&last)] {
+            let expected = next_plan(run, desired, &steps, before.clone(), facts);
+            let blocked = sentences(&expected.blocked);
+            let expected = comparable(&expected);
+            if expected == observed {
+                return None;
             }
-            expected = wave.iter().fold(expected, |facts, step| expect(desired, step, facts));
-            waited = wave;
-        };
-        let comparable = |wave: Vec<Step>| wave.into_iter().map(without_member_id).collect();
-        let (expected, observed) = (comparable(expected), comparable(plan.wave()));
-        (expected != observed).then_some(Surprise { after, expected, blocked, observed })
+            surprise =
+                Some(Surprise { after: steps, expected, blocked, observed: observed.clone() });
+        }
+        surprise
     }
+}
+
+/// The first plan after `steps` that begins with more than a wait. The leader is that of `now`.
+fn next_plan(
+    run: &Run,
+    desired: &Desired,
+    steps: &[Step],
+    mut facts: Observed,
+    now: &Observed,
+) -> Plan {
+    let mut steps = steps.to_vec();
+    loop {
+        for step in &steps {
+            facts = expect(desired, step, facts);
+        }
+        adopt_leader(&mut facts, now);
+        let plan = run.next(desired, &facts).unwrap_or_else(|refusal| Plan {
+            steps: Vec::new(),
+            blocked: vec![Blocker::Unpredictable { why: refusal.cause }],
+        });
+        if !is_wait(&plan.wave()) || plan.wave() == steps {
+            return plan;
+        }
+        steps = plan.wave();
+    }
+}
+
+fn comparable(plan: &Plan) -> Vec<Step> {
+    plan.wave().into_iter().map(without_member_id).collect()
 }
 
 fn is_wait(wave: &[Step]) -> bool {
