@@ -2,10 +2,9 @@
 
 use model::Diagnostics;
 
-use super::queries;
 use super::{
     config::Config, desired::Desired, diagnose::ineffective_retention, install::time_zones,
-    placement, shorter_retention, timing::time_zone,
+    placement, queries, shorter_retention, timing::time_zone,
 };
 use crate::{
     backup::job_file,
@@ -13,7 +12,7 @@ use crate::{
     host::paths,
     lifecycle::{
         admission,
-        check::{self, ALL_WRITES, CREATIONS, Check, JOINS, Stage, row},
+        check::{self, ALL_WRITES, CREATIONS, Check, CheckStage, JOINS, row},
         on_hosts::{self, OnHostsExt as _},
         problems,
     },
@@ -24,26 +23,26 @@ use crate::{
 pub type View = on_hosts::View<Desired>;
 
 /// The errors and warnings for a backup schedule at this stage.
-pub(super) fn check(stage: Stage, view: &View) -> Diagnostics {
+pub(super) fn check(stage: CheckStage, view: &View) -> Diagnostics {
     check::run(&CHECKS, stage, view)
 }
 
 const CHECKS: [Check<View>; 13] = [
-    row(&[Stage::PlanChange], refuse_immutable_changes),
+    row(&[CheckStage::PlanChange], refuse_immutable_changes),
     // Not at plan time, because the same apply may create the new machine.
-    row(&[Stage::Change], on_hosts::refuse_unreachable_new_hosts),
+    row(&[CheckStage::Change], on_hosts::refuse_unreachable_new_hosts),
     row(CREATIONS, admission::admit),
     row(JOINS, admission::admit_joining),
     row(CREATIONS, on_hosts::warn_resumed),
-    row(&[Stage::PlanChange], check_new_paths),
-    row(&[Stage::PlanChange], shorter_retention::warn),
+    row(&[CheckStage::PlanChange], check_new_paths),
+    row(&[CheckStage::PlanChange], shorter_retention::warn),
     row(ALL_WRITES, placement::refuse),
     // Hosts may have changed since the plan.
     row(ALL_WRITES, hosts),
-    row(&[Stage::Read, Stage::Removal], refuse_lost_ledger),
-    row(&[Stage::Read, Stage::Change], on_hosts::refuse_different_id),
-    row(&[Stage::Read], problems::warn),
-    row(&[Stage::PlanCreation, Stage::PlanChange], warn_of_new_ineffective_retention),
+    row(&[CheckStage::Read, CheckStage::Removal], refuse_lost_ledger),
+    row(&[CheckStage::Read, CheckStage::Change], on_hosts::refuse_different_id),
+    row(&[CheckStage::Read], problems::warn),
+    row(&[CheckStage::PlanCreation, CheckStage::PlanChange], warn_of_new_ineffective_retention),
 ];
 
 /// Whether a change uses paths that the refresh has not observed.
@@ -138,7 +137,9 @@ mod tests {
 
     #[test]
     fn a_healthy_schedule_passes_at_every_stage() {
-        for stage in [Stage::PlanChange, Stage::Change, Stage::Read, Stage::Removal] {
+        for stage in
+            [CheckStage::PlanChange, CheckStage::Change, CheckStage::Read, CheckStage::Removal]
+        {
             let view = View::of(desired(), observe(applied(&desired())));
             assert_eq!(check(stage, &view).0, [], "{stage:?}");
         }
@@ -151,7 +152,7 @@ mod tests {
         let mut hosts = applied(&configured);
         let open = FileFact { user: "eve".to_owned(), mode: 0o755, ..FileFact::default() };
         hosts.get_mut(&key("2")).expect("a host").files.insert("/srv".to_owned(), open);
-        let diagnostics = check(Stage::Change, &View::of(configured, observe(hosts)));
+        let diagnostics = check(CheckStage::Change, &View::of(configured, observe(hosts)));
         let summaries: Vec<_> =
             diagnostics.0.iter().map(|diagnostic| diagnostic.summary.as_str()).collect();
         assert_eq!(summaries, ["/srv on 10.0.1.12 is writable by users other than root"]);
@@ -163,7 +164,7 @@ mod tests {
         configured.cluster.name = crate::name::Name::parse("events").expect("a name");
         let view =
             View { before: Some(desired()), ..View::of(configured, observe(applied(&desired()))) };
-        let diagnostics = check(Stage::PlanChange, &view);
+        let diagnostics = check(CheckStage::PlanChange, &view);
         assert_eq!(diagnostics.0[0].summary, "cluster cannot be changed");
     }
 }

@@ -18,7 +18,7 @@ use crate::{
     config::node::Node,
     host::rendered_file::{RenderedFile, sha256},
     lifecycle::{
-        check::Stage,
+        check::CheckStage,
         diagnosis::Diagnosis,
         finding::with_new_hosts,
         on_hosts::{Forecast, OnHosts, OnHostsExt as _},
@@ -81,9 +81,9 @@ impl OnHosts for Desired {
         announce_creation(self)
     }
 
-    fn check(stage: Stage, view: &View) -> Diagnostics {
+    fn check(stage: CheckStage, view: &View) -> Diagnostics {
         let mut diagnostics = check(stage, view);
-        if stage == Stage::PlanChange {
+        if stage == CheckStage::PlanChange {
             let checks = [(view.answers.as_ref(), "the new paths on the hosts")];
             diagnostics.0.extend(unchecked::find(view, &checks));
         }

@@ -8,7 +8,7 @@ use crate::{
     host::paths,
     lifecycle::{
         admission,
-        check::{ALL_WRITES, CREATIONS, Check, JOINS, Stage, row},
+        check::{ALL_WRITES, CREATIONS, Check, CheckStage, JOINS, row},
         on_hosts, problems,
     },
 };
@@ -17,9 +17,9 @@ use crate::{
 pub type View = on_hosts::View<Desired>;
 
 pub(super) const CHECKS: [Check<View>; 11] = [
-    row(&[Stage::PlanChange], refuse_immutable_changes),
+    row(&[CheckStage::PlanChange], refuse_immutable_changes),
     // Not at plan time, because the same apply may create the new machine.
-    row(&[Stage::Change], on_hosts::refuse_unreachable_new_hosts),
+    row(&[CheckStage::Change], on_hosts::refuse_unreachable_new_hosts),
     row(CREATIONS, admit),
     row(JOINS, admission::admit_joining),
     row(CREATIONS, on_hosts::warn_resumed),
@@ -27,9 +27,9 @@ pub(super) const CHECKS: [Check<View>; 11] = [
     row(ALL_WRITES, check_paths_unused),
     row(ALL_WRITES, check_user_exists),
     row(ALL_WRITES, check_parents_writable_only_by_root),
-    row(&[Stage::Read, Stage::Removal], refuse_lost_ledger),
-    row(&[Stage::Read, Stage::Change], on_hosts::refuse_different_id),
-    row(&[Stage::Read], problems::warn),
+    row(&[CheckStage::Read, CheckStage::Removal], refuse_lost_ledger),
+    row(&[CheckStage::Read, CheckStage::Change], on_hosts::refuse_different_id),
+    row(&[CheckStage::Read], problems::warn),
 ];
 
 /// A certificate is replaced routinely. Core restores a deposed object after an error of the apply,
@@ -145,7 +145,7 @@ mod tests {
         pki::trusted_roots::Roots,
     };
 
-    fn summaries(stage: Stage, host: HostFacts) -> Vec<String> {
+    fn summaries(stage: CheckStage, host: HostFacts) -> Vec<String> {
         let view = View::of(desired(), observation_of(host));
         let diagnostics = Desired::check(stage, &view).0.into_iter();
         diagnostics.map(|diagnostic| diagnostic.summary).collect()
@@ -153,10 +153,12 @@ mod tests {
 
     #[test]
     fn a_healthy_certificate_passes_at_every_stage() {
-        for stage in [Stage::PlanChange, Stage::Change, Stage::Read, Stage::Removal] {
+        for stage in
+            [CheckStage::PlanChange, CheckStage::Change, CheckStage::Read, CheckStage::Removal]
+        {
             assert_eq!(summaries(stage, host(&desired())), Vec::<String>::new());
         }
-        assert_eq!(summaries(Stage::Creation, bare()), Vec::<String>::new());
+        assert_eq!(summaries(CheckStage::Creation, bare()), Vec::<String>::new());
     }
 
     #[test]
@@ -164,7 +166,7 @@ mod tests {
         let mut host = bare();
         let directory = FileFact { user: "kube".to_owned(), mode: 0o755, ..FileFact::default() };
         host.files.insert("/etc/etcd-client".to_owned(), directory);
-        let found = summaries(Stage::Creation, host);
+        let found = summaries(CheckStage::Creation, host);
         assert_eq!(found.len(), 3, "{found:?}");
         assert_eq!(found[0], "/etc/etcd-client on 10.0.2.11 is writable by users other than root");
     }
@@ -173,18 +175,18 @@ mod tests {
     fn files_of_others_and_other_certificates_are_left_alone() {
         let mut taken = bare();
         taken.files.insert(desired().key_file, FileFact::default());
-        let found = summaries(Stage::Creation, taken.clone());
-        assert_eq!(summaries(Stage::Change, taken), found, "an added node");
+        let found = summaries(CheckStage::Creation, taken.clone());
+        assert_eq!(summaries(CheckStage::Change, taken), found, "an added node");
         let path = "/etc/etcd-client/ssl/etcd-k8s-client.key";
         assert_eq!(found, [format!("{path} already exists on 10.0.2.11")]);
         let mut theirs = host(&desired());
         theirs.owner.as_mut().expect("an owner").id = "another".to_owned();
-        for stage in [Stage::Read, Stage::Change, Stage::Creation] {
+        for stage in [CheckStage::Read, CheckStage::Change, CheckStage::Creation] {
             assert_eq!(summaries(stage, theirs.clone()).len(), 1, "{stage:?}");
         }
         let mut forgotten = host(&desired());
         forgotten.owner = None;
-        assert_eq!(summaries(Stage::Read, forgotten).len(), 1);
+        assert_eq!(summaries(CheckStage::Read, forgotten).len(), 1);
     }
 
     #[test]
@@ -192,9 +194,9 @@ mod tests {
         let mut deposed = host(&desired());
         deposed.owner.as_mut().expect("an owner").id = "another".to_owned();
         let mut view = View::of(desired(), observation_of(deposed));
-        assert!(Desired::check(Stage::PlanCreation, &view).has_errors());
+        assert!(Desired::check(CheckStage::PlanCreation, &view).has_errors());
         view.may_hide_deposed = true;
-        let diagnostics = Desired::check(Stage::PlanCreation, &view);
+        let diagnostics = Desired::check(CheckStage::PlanCreation, &view);
         assert!(!diagnostics.has_errors() && diagnostics.0.len() == 1, "{diagnostics:?}");
     }
 

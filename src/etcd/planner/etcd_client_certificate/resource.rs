@@ -15,7 +15,7 @@ use crate::{
     config::node::Node,
     host::rendered_file::sha256,
     lifecycle::{
-        check::{self, Stage},
+        check::{self, CheckStage},
         diagnosis::Diagnosis,
         finding::with_new_hosts,
         on_hosts::{Forecast, OnHosts, OnHostsExt as _},
@@ -102,7 +102,7 @@ impl OnHosts for Desired {
         replacement.into_iter().chain(nodes).chain(self.reload_unit.as_ref().map(reload)).collect()
     }
 
-    fn check(stage: Stage, view: &View) -> Diagnostics {
+    fn check(stage: CheckStage, view: &View) -> Diagnostics {
         check::run(&CHECKS, stage, view)
     }
 

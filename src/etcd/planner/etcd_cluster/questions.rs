@@ -12,7 +12,7 @@ use crate::{
         },
         spec::trust::Trust,
     },
-    lifecycle::check::Stage,
+    lifecycle::check::CheckStage,
     name::NodeKey,
     observation::{
         facts::{Fact, HostFacts},
@@ -80,26 +80,26 @@ impl Answers {
 }
 
 /// The questions of a stage, once the hosts that join have been observed.
-pub fn questions(stage: Stage, view: &View) -> Vec<Question> {
+pub fn questions(stage: CheckStage, view: &View) -> Vec<Question> {
     let before = view.before.as_ref();
     let desired = &view.desired;
     let changes = |differs: fn(&Desired, &Desired) -> bool| {
-        stage == Stage::PlanChange && before.is_some_and(|before| differs(before, desired))
+        stage == CheckStage::PlanChange && before.is_some_and(|before| differs(before, desired))
     };
     let files = desired.options.token_files();
-    let has_new_files = stage != Stage::Creation
+    let has_new_files = stage != CheckStage::Creation
         && !files.is_empty()
         && before.is_none_or(|before| before.options.token_files() != files);
     let table = [
         // A new host may have another architecture.
         (
             Question::Releases,
-            stage == Stage::PlanCreation
+            stage == CheckStage::PlanCreation
                 || !view.joining.is_empty()
                 || changes(|was, now| was.version != now.version),
         ),
-        (Question::Copies, stage != Stage::PlanChange && has_old_data(view)),
-        (Question::Leftovers, stage != Stage::PlanChange),
+        (Question::Copies, stage != CheckStage::PlanChange && has_old_data(view)),
+        (Question::Leftovers, stage != CheckStage::PlanChange),
         // The user of a new cluster is part of the main observation.
         (Question::Access, has_new_files || changes(|was, now| was.user != now.user)),
         // The sizes that the refresh stored may date from the last change.
@@ -115,7 +115,7 @@ pub fn questions(stage: Stage, view: &View) -> Vec<Question> {
         (Question::Disks, changes(|was, now| was.disks != now.disks)),
         (
             Question::Registration,
-            stage == Stage::PlanChange && !view.known.hosts.is_empty() && view.known.is_gone(),
+            stage == CheckStage::PlanChange && !view.known.hosts.is_empty() && view.known.is_gone(),
         ),
     ];
     table.into_iter().filter_map(|(question, is_asked)| is_asked.then_some(question)).collect()
@@ -147,7 +147,7 @@ mod tests {
             let answers = Answers { port_probes: Some(port_probes), ..Answers::default() };
             let view = View::of(configured, observed(&before));
             let view = View { before: Some(before.clone()), answers, ..view };
-            let found = preflight::check(Stage::PlanChange, &view).0;
+            let found = preflight::check(CheckStage::PlanChange, &view).0;
             found.into_iter().map(|found| found.cause).collect::<String>()
         };
         let skipped = "could not check whether the new ports and addresses can be used";
@@ -160,7 +160,7 @@ mod tests {
         let before = desired(3);
         let asked = |configured: Desired| {
             let view = View::of(configured, observed(&before));
-            questions(Stage::PlanChange, &View { before: Some(before.clone()), ..view })
+            questions(CheckStage::PlanChange, &View { before: Some(before.clone()), ..view })
         };
         assert_eq!(asked(before.clone()), []);
         assert_eq!(asked(before.with(|next| next.user = "other".to_owned())), [Question::Access]);

@@ -30,7 +30,7 @@ use crate::{
     },
     host::{loaded, rendered_file::RenderedFile},
     lifecycle::{
-        check::Stage,
+        check::CheckStage,
         diagnosis::Diagnosis,
         on_hosts::{Forecast, OnHosts, PartialUpdate},
     },
@@ -101,11 +101,11 @@ impl OnHosts for Desired {
         machine_loss::check(&ClusterState::new(self, known), nodes)
     }
 
-    fn recreated(&self, desired: &Self, known: &Observed, stage: Stage) -> Option<Self> {
+    fn recreated(&self, desired: &Self, known: &Observed, stage: CheckStage) -> Option<Self> {
         let is_accepted = total_loss::is_accepted(self, desired, known);
         let mut recovery = is_accepted.then(|| recovering(desired, self, known))?;
         // The state pins the backup of the last restore. A plan selects one again.
-        if stage == Stage::PlanChange
+        if stage == CheckStage::PlanChange
             && let Some(restore) = &mut recovery.restore
         {
             restore.unpin();
@@ -149,7 +149,7 @@ impl OnHosts for Desired {
         announce_creation(self).into_iter().chain(note).chain(revocation).collect()
     }
 
-    fn check(stage: Stage, view: &View) -> Diagnostics {
+    fn check(stage: CheckStage, view: &View) -> Diagnostics {
         check(stage, view)
     }
 

@@ -9,36 +9,36 @@ use super::{
 use crate::{
     config::common::Common,
     lifecycle::{
-        check::{CREATIONS, Check, JOINS, Stage, row},
+        check::{CREATIONS, Check, CheckStage, JOINS, row},
         creation, on_hosts,
     },
 };
 
 pub(super) const CHECKS: [Check<View>; 20] = [
-    row(&[Stage::PlanChange], change::refuse),
-    row(&[Stage::PlanChange], change::warn_of_abandoned_keys),
+    row(&[CheckStage::PlanChange], change::refuse),
+    row(&[CheckStage::PlanChange], change::warn_of_abandoned_keys),
     row(CREATIONS, new_hosts),
-    row(&[Stage::PlanCreation, Stage::PlanChange], origin_checks::check_names),
+    row(&[CheckStage::PlanCreation, CheckStage::PlanChange], origin_checks::check_names),
     row(CREATIONS, origin_checks::check_creation),
-    row(&[Stage::PlanChange], origin_checks::check_change),
+    row(&[CheckStage::PlanChange], origin_checks::check_change),
     row(CREATIONS, takeover::check_creation),
     row(JOINS, takeover::check_joining),
-    row(&[Stage::PlanChange], takeover::check_change),
+    row(&[CheckStage::PlanChange], takeover::check_change),
     row(CREATIONS, on_hosts::warn_resumed),
     row(CREATIONS, unfinished_creation),
     // Nodes that are added to an existing CA.
     row(JOINS, joining_hosts),
-    row(&[Stage::Change], former_host::refuse_former_host),
+    row(&[CheckStage::Change], former_host::refuse_former_host),
     // A CA that is mistaken for deleted would be recreated, and no client would trust the new one.
-    row(&[Stage::Read, Stage::Removal], refuse_lost_ledger),
-    row(&[Stage::Read, Stage::Change], on_hosts::refuse_different_id),
+    row(&[CheckStage::Read, CheckStage::Removal], refuse_lost_ledger),
+    row(&[CheckStage::Read, CheckStage::Change], on_hosts::refuse_different_id),
     // Only a warning during a refresh, so that a destroy can proceed.
-    row(&[Stage::Read], warn_of_other_root),
-    row(&[Stage::Change], refuse_other_root),
+    row(&[CheckStage::Read], warn_of_other_root),
+    row(&[CheckStage::Change], refuse_other_root),
     // A plan observes a host only if its connection settings have changed.
-    row(&[Stage::PlanChange], changed_machines),
-    row(&[Stage::Change], check_machines),
-    row(&[Stage::Read], warnings),
+    row(&[CheckStage::PlanChange], changed_machines),
+    row(&[CheckStage::Change], check_machines),
+    row(&[CheckStage::Read], warnings),
 ];
 
 fn new_hosts(view: &View, diagnostics: &mut Diagnostics) {
@@ -142,7 +142,7 @@ mod tests {
     };
 
     fn summaries(
-        stage: Stage,
+        stage: CheckStage,
         change: impl Fn(&mut View, &mut crate::observation::facts::HostFacts),
     ) -> Vec<String> {
         let desired = read(&config());
@@ -158,7 +158,7 @@ mod tests {
 
     #[test]
     fn changes_only_the_ca_that_is_in_the_state() {
-        let stages = [Stage::Read, Stage::Change, Stage::Removal];
+        let stages = [CheckStage::Read, CheckStage::Change, CheckStage::Removal];
         for stage in stages {
             assert_eq!(summaries(stage, |_, _| {}), Vec::<String>::new());
         }
@@ -169,11 +169,11 @@ mod tests {
         let new_root =
             |view: &mut View, _: &mut _| view.desired.root_fingerprint = Some("f00d".to_owned());
         assert_eq!(
-            summaries(Stage::Change, new_root),
+            summaries(CheckStage::Change, new_root),
             ["The CA on node 1 (10.0.1.10) has a different root"]
         );
         assert_eq!(
-            summaries(Stage::Read, new_root),
+            summaries(CheckStage::Read, new_root),
             ["The CA on node 1 (10.0.1.10) has a different root"]
         );
     }

@@ -20,7 +20,7 @@ use crate::{
     config::node::Node,
     host::{loaded, rendered_file::RenderedFile},
     lifecycle::{
-        check::{self, Stage},
+        check::{self, CheckStage},
         diagnosis::Diagnosis,
         finding,
         on_hosts::{Forecast, OnHosts, OnHostsExt as _},
@@ -133,7 +133,7 @@ impl OnHosts for Desired {
         steps
     }
 
-    fn check(stage: Stage, view: &View) -> Diagnostics {
+    fn check(stage: CheckStage, view: &View) -> Diagnostics {
         check::run(&CHECKS, stage, view)
     }
 

@@ -6,7 +6,7 @@ use model::Diagnostics;
 
 use crate::{
     lifecycle::{
-        check::Stage,
+        check::CheckStage,
         identity::refuse_unidentified,
         on_hosts::{OnHosts, OnHostsExt as _, View},
         state_age::StateAge,
@@ -58,7 +58,7 @@ impl<D: OnHosts> Apply<D> {
     /// The refusals before the first change. `unidentified` are the nodes with new connection
     /// settings whose machines could not be observed.
     pub fn check(&self, unidentified: &[NodeKey]) -> Result<(), Diagnostics> {
-        let mut diagnostics = D::check(Stage::Change, &self.view);
+        let mut diagnostics = D::check(CheckStage::Change, &self.view);
         refuse_unidentified(&self.view, unidentified, &mut diagnostics);
         if diagnostics.has_errors() { Err(diagnostics) } else { Ok(()) }
     }

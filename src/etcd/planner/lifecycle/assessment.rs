@@ -13,7 +13,7 @@ use crate::{
     config::{common::Common, reports::Reports},
     consent::Consent,
     lifecycle::{
-        check::Stage,
+        check::CheckStage,
         diagnosis::READY,
         identity::{add_unknown_values_to_cause, consent_if_rebuilt},
         kept_hosts,
@@ -116,7 +116,7 @@ impl<D: OnHosts> Creation<D> {
 
     /// `diagnostics` are those of the validation and the observations.
     pub fn assess(&self, mut diagnostics: Diagnostics) -> Assessment {
-        diagnostics.extend(D::check(Stage::PlanCreation, &self.view));
+        diagnostics.extend(D::check(CheckStage::PlanCreation, &self.view));
         let steps = Some(self.configured.announce_creation(&self.view.answers));
         Assessment { steps, ..Assessment::without_steps(diagnostics) }
     }
@@ -129,7 +129,7 @@ impl<D: OnHosts> Update<D> {
             Ok(desired) => (desired, &self.machines.known),
             Err(unknown) => return UpdateMode::Unknown(unknown.clone()),
         };
-        let recreated = |before: &D| before.recreated(desired, known, Stage::PlanChange);
+        let recreated = |before: &D| before.recreated(desired, known, CheckStage::PlanChange);
         if let Some(desired) = self.before.as_ref().and_then(recreated) {
             return UpdateMode::Recreation(Box::new(Creation::of(desired)));
         }
@@ -187,7 +187,7 @@ impl<D: OnHosts> Update<D> {
         differs: bool,
         mut diagnostics: Diagnostics,
     ) -> Assessment {
-        diagnostics.extend(D::check(Stage::PlanChange, view));
+        diagnostics.extend(D::check(CheckStage::PlanChange, view));
         let forecast = D::forecast(view);
         diagnostics.extend(forecast.diagnostics);
         if !self.configured.forget_unreachable.is_true() {

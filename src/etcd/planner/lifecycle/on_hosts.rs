@@ -13,7 +13,7 @@ use crate::{
     consent::Consent,
     host::rendered_file::RenderedFile,
     lifecycle::{
-        check::Stage,
+        check::CheckStage,
         creation::{forgotten, unfinished, warn_about_resumption},
         diagnosis::Diagnosis,
         machine_change::MachineChange,
@@ -116,7 +116,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
 
     /// What is created again under its ID, if the change to `desired` declares every machine lost
     /// and `known` does not contradict that.
-    fn recreated(&self, _desired: &Self, _known: &Observed, _stage: Stage) -> Option<Self> {
+    fn recreated(&self, _desired: &Self, _known: &Observed, _stage: CheckStage) -> Option<Self> {
         None
     }
 
@@ -157,7 +157,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     fn announce_creation(&self, answers: &Self::Answers) -> Vec<String>;
 
     /// The errors and warnings at this stage.
-    fn check(stage: Stage, view: &View<Self>) -> Diagnostics;
+    fn check(stage: CheckStage, view: &View<Self>) -> Diagnostics;
 
     /// What an apply would do.
     fn forecast(view: &View<Self>) -> Forecast;

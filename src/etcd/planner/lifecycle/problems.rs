@@ -5,7 +5,7 @@ use model::Diagnostics;
 use crate::{
     host::drop_in,
     lifecycle::{
-        check::Stage,
+        check::CheckStage,
         clock,
         diagnosis::Diagnosis,
         on_hosts::{OnHosts, OnHostsExt as _, View},
@@ -45,7 +45,7 @@ pub(crate) fn warn<D: OnHosts>(view: &View<D>, diagnostics: &mut Diagnostics) {
 /// problems.
 pub(crate) fn diagnose_with_errors<D: OnHosts>(desired: &D, observed: &Observed) -> Diagnosis {
     let mut diagnosis = diagnose(desired, observed);
-    let errors = D::check(Stage::Read, &View::of(desired.clone(), observed.clone())).errors();
+    let errors = D::check(CheckStage::Read, &View::of(desired.clone(), observed.clone())).errors();
     diagnosis.problems.extend(errors.0.into_iter().map(|error| {
         Problem::new(ProblemKind::Unmanageable, error.summary).detail(error.cause).hint(error.hint)
     }));

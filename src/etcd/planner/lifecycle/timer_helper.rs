@@ -120,7 +120,7 @@ mod tests {
             fixture::{desired, host_mut, lose, observed, stop, unit_mut},
             names::DRAIN_UNIT,
         },
-        lifecycle::{assessment::Update, check::Stage},
+        lifecycle::{assessment::Update, check::CheckStage},
     };
 
     fn upgraded(change: impl Fn(&mut Observed)) -> View<Desired> {
@@ -180,12 +180,12 @@ mod tests {
             let running = unit_mut(facts, "2").clone();
             host_mut(facts, "2").units.insert(DRAIN_UNIT.to_owned(), running);
         };
-        assert_eq!(Desired::check(Stage::Departure, &upgraded(drain)).0, []);
+        assert_eq!(Desired::check(CheckStage::Departure, &upgraded(drain)).0, []);
         let with_stopped_member = upgraded(|facts| {
             drain(facts);
             stop(facts, "2");
         });
-        let refusals = Desired::check(Stage::Departure, &with_stopped_member).0;
+        let refusals = Desired::check(CheckStage::Departure, &with_stopped_member).0;
         let [refusal] = refusals.as_slice() else { panic!("{refusals:?}") };
         assert!(refusal.is_error(), "{refusal:?}");
         assert!(refusal.summary.contains("10.0.1.12 is drained"), "{refusal:?}");

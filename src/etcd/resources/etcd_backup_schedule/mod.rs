@@ -16,7 +16,7 @@ use planner::{
         service, signs_certificate, timers, updates,
     },
     lifecycle::{
-        check::Stage,
+        check::CheckStage,
         on_hosts::{OnHosts as _, OnHostsExt as _},
     },
     name::NodeKey,
@@ -98,7 +98,7 @@ impl ResourceType for EtcdBackupSchedule {
         }
     }
 
-    fn request(desired: &Desired, key: &NodeKey, _stage: Stage) -> ObserveRequest {
+    fn request(desired: &Desired, key: &NodeKey, _stage: CheckStage) -> ObserveRequest {
         let certificates = desired.cluster.talos.iter().map(|talos| {
             let root = pem::first(pem::CERTIFICATE, &talos.root_pem).unwrap_or_default();
             let files = credentials(&desired.name);
@@ -120,7 +120,7 @@ impl ResourceType for EtcdBackupSchedule {
 
     fn query<'a>(
         target: &'a Target<Desired>,
-        stage: Stage,
+        stage: CheckStage,
         view: &'a mut View,
         config: &'a Config,
         _planned: &'a mut Config,
@@ -131,7 +131,7 @@ impl ResourceType for EtcdBackupSchedule {
             if signs_certificate(view) {
                 diagnostics.extend(talos::warn_without_key(&config.talos));
             }
-            if stage == Stage::PlanChange
+            if stage == CheckStage::PlanChange
                 && let Err(refusal) = require(config, view, &updates(view))
             {
                 diagnostics.push(Missing::to_plan_warning(&refusal));

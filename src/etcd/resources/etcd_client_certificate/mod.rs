@@ -15,7 +15,7 @@ use planner::{
         Config, Desired, Step, View, plan, queries, renewing, unannounced_reload, units,
     },
     etcd_cluster::is_scope,
-    lifecycle::{check::Stage, on_hosts::OnHostsExt as _},
+    lifecycle::{check::CheckStage, on_hosts::OnHostsExt as _},
     name::NodeKey,
     observation::observed::Observed,
     release::checksums::Archives,
@@ -77,7 +77,7 @@ impl ResourceType for EtcdClientCertificate {
         }
     }
 
-    fn request(desired: &Desired, _key: &NodeKey, _stage: Stage) -> ObserveRequest {
+    fn request(desired: &Desired, _key: &NodeKey, _stage: CheckStage) -> ObserveRequest {
         let issuer = &desired.issuer;
         ObserveRequest {
             files: file_queries(queries(desired)),
@@ -99,17 +99,19 @@ impl ResourceType for EtcdClientCertificate {
 
     fn query<'a>(
         target: &'a Target<Desired>,
-        stage: Stage,
+        stage: CheckStage,
         view: &'a mut View,
         config: &'a Config,
         _planned: &'a mut Config,
         diagnostics: &'a mut Diagnostics,
     ) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            if stage == Stage::PlanCreation {
+            if stage == CheckStage::PlanCreation {
                 diagnostics.extend(config::check_password(&view.desired, config));
             }
-            if matches!(stage, Stage::PlanCreation | Stage::Creation) && view.replaced.is_none() {
+            if matches!(stage, CheckStage::PlanCreation | CheckStage::Creation)
+                && view.replaced.is_none()
+            {
                 view.replaced = inherited_id(view);
                 view.desired.is_changed = view.replaced.is_some();
             }

@@ -7,7 +7,7 @@ use model::{Diagnostics, Path};
 use planner::{
     config::{cluster_handle::ClusterHandle, timeouts::Operation},
     etcd_cluster::{Config, Desired, Observed, Plan, View, plan},
-    lifecycle::{check::Stage, on_hosts::OnHostsExt as _},
+    lifecycle::{check::CheckStage, on_hosts::OnHostsExt as _},
 };
 use runtime::diagnostics::{self, ToDiagnostic};
 
@@ -25,8 +25,8 @@ const NOTHING_DESTROYED: &str =
     "The hosts were not changed, and the next destroy continues from here.";
 
 /// Queries the old members before a creation, if that needs no certificate.
-pub(super) async fn query(target: &Target<Desired>, stage: Stage, view: &mut View) {
-    let is_creation = matches!(stage, Stage::PlanCreation | Stage::Creation);
+pub(super) async fn query(target: &Target<Desired>, stage: CheckStage, view: &mut View) {
+    let is_creation = matches!(stage, CheckStage::PlanCreation | CheckStage::Creation);
     if is_creation && target.desired.migration.is_plaintext() {
         let observed = &mut view.observed;
         observe::add_old_members(&target.hosts, &target.desired, observed, PLAN_TIMEOUT).await;

@@ -30,7 +30,7 @@ use planner::{
         Answers, Config, Desired, View, backup_to_restore, copies::has_unmanaged_data, incarnation,
         unsaved_recovery,
     },
-    lifecycle::check::Stage,
+    lifecycle::check::CheckStage,
     name::NodeKey,
     observation::observed::Observed,
     release::checksums::Archives,
@@ -173,12 +173,12 @@ impl ResourceType for EtcdCluster {
         })
     }
 
-    fn request(desired: &Desired, key: &NodeKey, stage: Stage) -> ObserveRequest {
+    fn request(desired: &Desired, key: &NodeKey, stage: CheckStage) -> ObserveRequest {
         match stage {
-            Stage::PlanCreation | Stage::Creation | Stage::PlanJoin => {
+            CheckStage::PlanCreation | CheckStage::Creation | CheckStage::PlanJoin => {
                 observe::before_creation(desired, key)
             }
-            Stage::Departure => observe::drain(desired, key),
+            CheckStage::Departure => observe::drain(desired, key),
             _ => observe::request(desired, key),
         }
     }
@@ -189,16 +189,16 @@ impl ResourceType for EtcdCluster {
 
     fn observe(
         target: &Target<Desired>,
-        stage: Stage,
+        stage: CheckStage,
         limit: Duration,
     ) -> BoxFuture<'_, (Facts, Vec<HostError>)> {
         Box::pin(async move {
-            let (mut facts, failures) = if stage == Stage::Read {
+            let (mut facts, failures) = if stage == CheckStage::Read {
                 observe::refresh(&target.hosts, &target.desired, limit).await
             } else {
                 observe::all(&target.hosts, &target.desired, limit).await
             };
-            if stage == Stage::Change {
+            if stage == CheckStage::Change {
                 peer_probe::add(&target.hosts, &target.desired, &mut facts).await;
             }
             ca_firewalls::add(&target.ca, &mut facts).await;
@@ -208,7 +208,7 @@ impl ResourceType for EtcdCluster {
 
     fn may_have_moved(target: &Target<Desired>) -> BoxFuture<'_, bool> {
         Box::pin(async move {
-            let (answers, _) = Self::query_early(target, Stage::Read).await;
+            let (answers, _) = Self::query_early(target, CheckStage::Read).await;
             let has_moved = answers.may_have_moved(&target.desired);
             if has_moved {
                 target.hosts.context().in_state.note_move(&target.desired.id);
@@ -219,14 +219,14 @@ impl ResourceType for EtcdCluster {
 
     fn query_early(
         target: &Target<Desired>,
-        stage: Stage,
+        stage: CheckStage,
     ) -> BoxFuture<'_, (Answers, Diagnostics)> {
         Box::pin(questions::query_ca(target, stage))
     }
 
     fn query<'a>(
         target: &'a Target<Desired>,
-        stage: Stage,
+        stage: CheckStage,
         view: &'a mut View,
         config: &'a Config,
         planned: &'a mut Config,

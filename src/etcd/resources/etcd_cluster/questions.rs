@@ -11,7 +11,7 @@ use planner::{
         Answers, ClusterState, Config, Desired, Observed, Question, Registered, View, leftovers,
         names, questions,
     },
-    lifecycle::{check::Stage, on_hosts::OnHostsExt as _, unchecked},
+    lifecycle::{check::CheckStage, on_hosts::OnHostsExt as _, unchecked},
     name::NodeKey,
     observation::facts::Fact,
 };
@@ -34,7 +34,7 @@ const OBSERVE_TIMEOUT: Duration = Duration::from_secs(20);
 
 pub(super) async fn query(
     target: &Target<Desired>,
-    stage: Stage,
+    stage: CheckStage,
     view: &mut View,
     diagnostics: &mut Diagnostics,
 ) {
@@ -84,11 +84,14 @@ pub(super) async fn query(
 
 /// Queries the CA's register for a cluster that is new or seems lost. If the CA does not respond,
 /// signing fails too and reports the cause.
-pub(super) async fn query_ca(target: &Target<Desired>, stage: Stage) -> (Answers, Diagnostics) {
+pub(super) async fn query_ca(
+    target: &Target<Desired>,
+    stage: CheckStage,
+) -> (Answers, Diagnostics) {
     let mut answers = Answers::default();
     let mut warnings = Diagnostics::new();
     // A CA that does not exist yet has no consumers.
-    if stage == Stage::Creation || target.desired.issuer.fingerprint.is_some() {
+    if stage == CheckStage::Creation || target.desired.issuer.fingerprint.is_some() {
         answers.registered = find_registration(target, &mut warnings).await;
         let issuer = &target.desired.issuer;
         let is_planned = authorities::planned(target.hosts.context(), issuer).is_some();
@@ -96,7 +99,7 @@ pub(super) async fn query_ca(target: &Target<Desired>, stage: Stage) -> (Answers
         if is_planned && target.desired.restore.is_some() {
             warnings = Diagnostics::new();
         }
-        if stage == Stage::PlanCreation && warnings.iter().next().is_none() && !is_planned {
+        if stage == CheckStage::PlanCreation && warnings.iter().next().is_none() && !is_planned {
             answers.authorities =
                 authorities::installed(&target.ca, issuer).await.unwrap_or_default();
         }

@@ -9,7 +9,7 @@ use planner::{
         describe_effects, is_restore_pending, lineage, next_incarnation, plan_disk_restore,
         scope_of,
     },
-    lifecycle::check::Stage,
+    lifecycle::check::CheckStage,
     observation::facts::Authentication,
     timestamp::rfc3339,
     units::size,
@@ -24,7 +24,7 @@ use crate::{
 
 pub(super) async fn query(
     hosts: &Hosts,
-    stage: Stage,
+    stage: CheckStage,
     view: &mut View,
     config: &Config,
     diagnostics: &mut Diagnostics,
@@ -75,8 +75,8 @@ struct Source {
     has_age: bool,
 }
 
-fn is_creation(stage: Stage) -> bool {
-    matches!(stage, Stage::PlanCreation | Stage::Creation)
+fn is_creation(stage: CheckStage) -> bool {
+    matches!(stage, CheckStage::PlanCreation | CheckStage::Creation)
 }
 
 /// States what every restore does to the data, to access and to clients.
@@ -115,7 +115,7 @@ async fn announce(
 }
 
 fn from_member(
-    stage: Stage,
+    stage: CheckStage,
     key: &str,
     view: &mut View,
     diagnostics: &mut Diagnostics,
@@ -144,7 +144,7 @@ fn from_member(
 }
 
 fn from_disk(
-    stage: Stage,
+    stage: CheckStage,
     source: &DiskSource,
     view: &mut View,
     diagnostics: &mut Diagnostics,
@@ -164,7 +164,7 @@ fn from_disk(
 
 async fn from_backup(
     hosts: &Hosts,
-    stage: Stage,
+    stage: CheckStage,
     chosen: &str,
     view: &mut View,
     config: &Config,
@@ -189,13 +189,14 @@ async fn from_backup(
         // The apply that creates a cluster may also create its backup. An existing cluster must not
         // be stopped for a missing one.
         Err(error) => {
-            diagnostics
-                .push(error.diagnostic(stage == Stage::PlanCreation && view.desired.id.is_empty()));
+            diagnostics.push(
+                error.diagnostic(stage == CheckStage::PlanCreation && view.desired.id.is_empty()),
+            );
             return None;
         }
     };
     // A creation resolves `latest` before its first step, and an update in the step that restores.
-    view.answers.is_backup_unpinned = is_moving(&block, chosen) && stage != Stage::Creation;
+    view.answers.is_backup_unpinned = is_moving(&block, chosen) && stage != CheckStage::Creation;
     if is_new {
         let of_snapshot = found.manifest.iter().flat_map(|manifest| &manifest.revoked);
         let revoked = of_snapshot.chain(&found.saved.revoked).flatten().copied().collect();
@@ -203,7 +204,7 @@ async fn from_backup(
     }
     let paragraphs = [describe_loss(view, &found, is_new), describe(view, &found, is_new)];
     let description = paragraphs.map(|text| host::sanitize(&text)).join("\n\n");
-    if stage != Stage::Creation && found.saved.lacks_rules() && view.desired.keeps_rules() {
+    if stage != CheckStage::Creation && found.saved.lacks_rules() && view.desired.keeps_rules() {
         restored::note_lost_rules(hosts.context(), name);
         // Core plans again before the apply, and compares only attributes.
         view.answers.lacks_saved_rules = true;

@@ -9,7 +9,7 @@ use planner::{
         ClusterState, Credentials, Desired, Observed, Origin, Pair, Trust, View,
         original_certificates,
     },
-    lifecycle::check::Stage,
+    lifecycle::check::CheckStage,
     name::NodeKey,
     observation::facts::{EtcdFact, Fact},
 };
@@ -25,11 +25,11 @@ use crate::{
 };
 
 /// Queries each member's health and cluster ID, with a certificate of the previous tool.
-pub(super) async fn query(target: &Target<Desired>, stage: Stage, view: &mut View) {
+pub(super) async fn query(target: &Target<Desired>, stage: CheckStage, view: &mut View) {
     let desired = &target.desired;
-    let is_creation = matches!(stage, Stage::PlanCreation | Stage::Creation);
+    let is_creation = matches!(stage, CheckStage::PlanCreation | CheckStage::Creation);
     let mut has_new_credentials = false;
-    if stage == Stage::PlanChange {
+    if stage == CheckStage::PlanChange {
         add_processes(&target.hosts, view).await;
         let named = &desired.adoption.credentials;
         has_new_credentials = named.is_some()
@@ -38,7 +38,7 @@ pub(super) async fn query(target: &Target<Desired>, stage: Stage, view: &mut Vie
     if !(is_creation || has_new_credentials) || desired.trust != Trust::PreviousTool {
         return;
     }
-    if stage == Stage::PlanCreation {
+    if stage == CheckStage::PlanCreation {
         add_file_systems(&target.hosts, desired, &mut view.observed).await;
     }
     let queries = desired.nodes.keys().filter_map(|key| {

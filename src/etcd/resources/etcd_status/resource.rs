@@ -8,7 +8,7 @@ use planner::{
     config::node::NodeConfig,
     etcd_backup_schedule, etcd_client_certificate, etcd_cluster, etcd_rbac, etcd_step_ca,
     lifecycle::{
-        check::Stage,
+        check::CheckStage,
         on_hosts::{OnHosts, OnHostsExt as _},
     },
     name::{Name, NodeKey},
@@ -138,18 +138,22 @@ impl Resource {
             }
             Desired::Cluster(desired) => ObserveRequest {
                 issuers: vec![desired.issuer.file_path()],
-                ..EtcdCluster::request(desired, key, Stage::Read)
+                ..EtcdCluster::request(desired, key, CheckStage::Read)
             },
-            Desired::Authority(desired) => EtcdStepCa::request(desired, key, Stage::Read),
-            Desired::Schedule(desired) => EtcdBackupSchedule::request(desired, key, Stage::Read),
-            Desired::Client(desired) => EtcdClientCertificate::request(desired, key, Stage::Read),
+            Desired::Authority(desired) => EtcdStepCa::request(desired, key, CheckStage::Read),
+            Desired::Schedule(desired) => {
+                EtcdBackupSchedule::request(desired, key, CheckStage::Read)
+            }
+            Desired::Client(desired) => {
+                EtcdClientCertificate::request(desired, key, CheckStage::Read)
+            }
         }
     }
 }
 
 /// Adds connectivity to the peers and the CA, the log of a failed unit, and disk latency.
 fn diagnosis_request(desired: &etcd_cluster::Desired, key: &NodeKey) -> ObserveRequest {
-    let mut request = EtcdCluster::request(desired, key, Stage::Read);
+    let mut request = EtcdCluster::request(desired, key, CheckStage::Read);
     request.dials = etcd_cluster::peer_ports(desired, key);
     request.dials.extend(etcd_cluster::client_ports(desired, key));
     request.dials.extend(desired.issuer.addresses());

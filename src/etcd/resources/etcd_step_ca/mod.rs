@@ -16,7 +16,7 @@ use model::{Attr, Diagnostic, Diagnostics};
 use planner::{
     backup::RestoreConfig,
     etcd_step_ca::{Config, Desired, refuse_former_host},
-    lifecycle::{check::Stage, on_hosts::View},
+    lifecycle::{check::CheckStage, on_hosts::View},
     name::NodeKey,
     observation::observed::Observed,
     release::checksums::Archives,
@@ -137,9 +137,11 @@ impl ResourceType for EtcdStepCa {
         }
     }
 
-    fn request(desired: &Desired, key: &NodeKey, stage: Stage) -> ObserveRequest {
+    fn request(desired: &Desired, key: &NodeKey, stage: CheckStage) -> ObserveRequest {
         let mut request = observe::request(desired);
-        if *key == desired.active && matches!(stage, Stage::PlanCreation | Stage::Creation) {
+        if *key == desired.active
+            && matches!(stage, CheckStage::PlanCreation | CheckStage::Creation)
+        {
             observe::add_import(desired, &mut request);
         }
         request
@@ -147,7 +149,7 @@ impl ResourceType for EtcdStepCa {
 
     fn query<'a>(
         target: &'a Target<Desired>,
-        stage: Stage,
+        stage: CheckStage,
         view: &'a mut View<Desired>,
         config: &'a Config,
         _planned: &'a mut Config,
@@ -156,18 +158,18 @@ impl ResourceType for EtcdStepCa {
         Box::pin(async move {
             authorities::note(target.hosts.context(), &view.desired);
             view.answers.now_ms = Some(clock::now_ms());
-            if stage == Stage::PlanCreation {
+            if stage == CheckStage::PlanCreation {
                 diagnostics.extend(origin::check_import(view, config));
             }
             let new_hosts = match stage {
-                Stage::PlanCreation => view.observed.hosts.clone(),
+                CheckStage::PlanCreation => view.observed.hosts.clone(),
                 _ => check_joining::<Self>(target, view, diagnostics).await,
             };
             archives::check(target, &new_hosts, diagnostics).await;
             let mut with_new_hosts = view.clone();
             with_new_hosts.observed.hosts.extend(new_hosts);
             refuse_former_host(&with_new_hosts, diagnostics);
-            if stage != Stage::Creation {
+            if stage != CheckStage::Creation {
                 diagnostics.extend(restore::announce(view, config).await);
             }
         })

@@ -7,7 +7,7 @@ use model::{Diagnostic, Diagnostics};
 use planner::{
     config::{common::Common, timeouts::Operation},
     lifecycle::{
-        check::Stage,
+        check::CheckStage,
         on_hosts::{OnHosts, OnHostsExt as _, View, refuse_survivors},
         resumption::failure_hint,
     },
@@ -43,13 +43,13 @@ pub(super) async fn recreate<K: ResourceType>(
         [&change.prior, &change.planned].map(|values| K::read(values, &context.archives, ignored));
     let (before, desired) = stored.desired.zip(planned.desired)?;
     let desired =
-        before.recreated(&desired, &Observed::load(&change.private).ok()??, Stage::Change)?;
+        before.recreated(&desired, &Observed::load(&change.private).ok()??, CheckStage::Change)?;
     // A host may have returned since the plan.
     let leaving = before.leaving(&desired);
     stored.nodes.entries.retain(|key, _| leaving.iter().any(|leaving| leaving.as_str() == key));
     let recreated = async {
         let hosts = Hosts::new(&context, &stored.nodes.entries)?;
-        let request = |key: &_| K::request(&before, key, Stage::Read);
+        let request = |key: &_| K::request(&before, key, CheckStage::Read);
         let (facts, failures) =
             observe_hosts(&hosts, &before.owner(), PROBE_TIMEOUT, request).await;
         if let Some(error) = failures.iter().find(|error| !error.is_unreachable()) {
@@ -104,9 +104,9 @@ pub(super) async fn observe_creation<K: ResourceType>(
 ) -> Result<View<K::Desired>, Diagnostics> {
     let Target { hosts, desired, .. } = target;
     let limit = change.planned.common().timeouts.limit(Operation::Read);
-    let request = |key: &_| K::request(desired, key, Stage::Creation);
+    let request = |key: &_| K::request(desired, key, CheckStage::Creation);
     let owner = desired.owner();
-    let early = K::query_early(target, Stage::Creation);
+    let early = K::query_early(target, CheckStage::Creation);
     let (facts, (answers, _)) = join(observe(hosts, &owner, limit, request), early).await;
     let mut facts = facts?;
     resume::check_state::<K>(target, &mut facts).await;
@@ -129,9 +129,9 @@ async fn check<K: ResourceType>(
     let mut found = Diagnostics::new();
     // The state gets what the run has observed instead.
     let planned = &mut change.planned.clone();
-    K::query(target, Stage::Creation, &mut view, &change.config, planned, &mut found).await;
+    K::query(target, CheckStage::Creation, &mut view, &change.config, planned, &mut found).await;
     resume::check_configuration(&mut view);
-    found.extend(K::Desired::check(Stage::Creation, &view));
+    found.extend(K::Desired::check(CheckStage::Creation, &view));
     if found.has_errors() {
         return Err(found.errors());
     }

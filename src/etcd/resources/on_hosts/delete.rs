@@ -4,7 +4,7 @@ use model::Diagnostics;
 use planner::{
     config::timeouts::Operation,
     lifecycle::{
-        check::Stage,
+        check::CheckStage,
         on_hosts::{OnHosts, OnHostsExt as _, View},
     },
     observation::observed::Observed,
@@ -42,9 +42,9 @@ pub(super) async fn plan<K: ResourceType>(
         diagnostics.extend(target.desired.check_destroy(&known));
         diagnostics.extend(K::plan_removal(&context, &target, state).await);
         if !known.hosts.is_empty() && known.is_gone() {
-            let (answers, _) = K::query_early(&target, Stage::Removal).await;
+            let (answers, _) = K::query_early(&target, CheckStage::Removal).await;
             let view = View { answers, ..View::of(target.desired, known) };
-            diagnostics.extend(K::Desired::check(Stage::Removal, &view));
+            diagnostics.extend(K::Desired::check(CheckStage::Removal, &view));
         }
     }
     diagnostics
@@ -105,10 +105,10 @@ pub(crate) async fn remove_from_hosts<K: ResourceType>(
 ) -> Result<Diagnostics, Diagnostics> {
     let Target { hosts, desired, .. } = target;
     let limit = state.common().timeouts.limit(Operation::Read);
-    let (facts, _) = K::observe(target, Stage::Removal, limit).await;
+    let (facts, _) = K::observe(target, CheckStage::Removal, limit).await;
     // Without its ledger, a host would remove what other resources need and leave this one running.
     let view = View::of(desired.clone(), Observed::of(facts));
-    diagnostics.extend(K::Desired::check(Stage::Removal, &view));
+    diagnostics.extend(K::Desired::check(CheckStage::Removal, &view));
     if diagnostics.has_errors() {
         return Err(diagnostics);
     }

@@ -5,7 +5,7 @@ use model::{Diagnostic, Diagnostics};
 use planner::{
     config::nodes::NODES,
     lifecycle::{
-        check::Stage,
+        check::CheckStage,
         clock,
         identity::refuse_clones,
         on_hosts::{OnHosts as _, OnHostsExt as _, View},
@@ -20,7 +20,7 @@ use crate::{
     remote::facts::{Facts, from_response, with_records},
 };
 
-/// Probes the new hosts, runs the checks of [`Stage::PlanJoin`] on them, and returns their facts.
+/// Probes the new hosts, runs the checks of [`CheckStage::PlanJoin`] on them, and returns their facts.
 /// An unreachable host is only a warning, because the same apply may create it.
 pub(crate) async fn check_joining<K: ResourceType>(
     target: &Target<K::Desired>,
@@ -32,7 +32,7 @@ pub(crate) async fn check_joining<K: ResourceType>(
     };
     let joining = target.desired.joining(before);
     let probes = joining.iter().map(|key| async move {
-        let request = with_records(K::request(&target.desired, key, Stage::PlanJoin));
+        let request = with_records(K::request(&target.desired, key, CheckStage::PlanJoin));
         let response = tokio::time::timeout(PROBE_TIMEOUT, target.hosts.observe(key, request));
         let result = match response.await {
             Ok(result) => result.map_err(|error| error.line()),
@@ -65,7 +65,7 @@ pub(crate) async fn check_joining<K: ResourceType>(
     diagnostics.extend(refuse_clones(view, &new_hosts.observed));
     let skew = clock::warn(&view.desired, &new_hosts.observed, &(started_ms..=now_ms()));
     diagnostics.extend(skew);
-    let found = K::Desired::check(Stage::PlanJoin, &new_hosts);
+    let found = K::Desired::check(CheckStage::PlanJoin, &new_hosts);
     diagnostics.extend(found);
     facts
 }

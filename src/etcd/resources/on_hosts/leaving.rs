@@ -7,7 +7,7 @@ use host::Patience;
 use model::Diagnostics;
 use planner::{
     lifecycle::{
-        check::Stage,
+        check::CheckStage,
         departure::explain_failure,
         leave::AsOf,
         on_hosts::{OnHosts, OnHostsExt as _, View},
@@ -41,12 +41,14 @@ pub(super) async fn check_leaving<K: ResourceType>(
     let is_reachable = |key: &NodeKey| K::Desired::LEAVES_LAST && known.host(key).is_some();
     let declared_lost = desired.lost(before, &Observed::default());
     let (departing, returned) = join(
-        probe::<K>(previous, Stage::Departure, is_reachable),
-        probe::<K>(previous, Stage::Read, |key| declared_lost.contains(key)),
+        probe::<K>(previous, CheckStage::Departure, is_reachable),
+        probe::<K>(previous, CheckStage::Read, |key| declared_lost.contains(key)),
     )
     .await;
-    let mut diagnostics =
-        K::Desired::check(Stage::Departure, &View::of(before.clone(), Observed::of(departing)));
+    let mut diagnostics = K::Desired::check(
+        CheckStage::Departure,
+        &View::of(before.clone(), Observed::of(departing)),
+    );
     if !returned.is_empty() {
         let mut now = known.clone();
         now.hosts.extend(returned);
@@ -58,7 +60,7 @@ pub(super) async fn check_leaving<K: ResourceType>(
 /// The facts of those selected hosts that respond in time.
 async fn probe<K: ResourceType>(
     target: &Target<K::Desired>,
-    stage: Stage,
+    stage: CheckStage,
     is_selected: impl Fn(&NodeKey) -> bool,
 ) -> Facts {
     let Target { hosts, desired, .. } = target;

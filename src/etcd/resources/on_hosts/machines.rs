@@ -4,7 +4,7 @@ use model::{Diagnostics, Model as _};
 use planner::{
     config::common::Common,
     lifecycle::{
-        check::Stage,
+        check::CheckStage,
         identity::NodeChange,
         machines::{Machines, shared_host},
         on_hosts::{OnHosts as _, OnHostsExt as _},
@@ -39,7 +39,7 @@ pub(super) async fn observe<K: ResourceType>(
     let nodes = changes.iter().map(|change| (change.key.to_string(), change.now.clone())).collect();
     let Ok(hosts) = Hosts::new(&context, &nodes) else { return machines };
     let desired = desired.clone().with_previous(before);
-    let request = |key: &_| K::request(&desired, key, Stage::PlanChange);
+    let request = |key: &_| K::request(&desired, key, CheckStage::PlanChange);
     machines.probed.hosts = probe(&hosts, &desired.owner(), request, diagnostics).await;
     K::complete_probed(&hosts, &desired, &mut machines.probed).await;
 

@@ -45,7 +45,7 @@ use model::{Diagnostic, Diagnostics, Model, Schema};
 use planner::{
     consent::Consent,
     lifecycle::{
-        check::Stage,
+        check::CheckStage,
         leave::{self, AsOf},
         on_hosts::{OnHosts, OnHostsExt as _, View, titled},
         problems,
@@ -123,17 +123,20 @@ pub(crate) trait ResourceType: Sized + Send + Sync + 'static {
     }
 
     /// The observation request for a node's host.
-    fn request(desired: &Self::Desired, key: &NodeKey, stage: Stage) -> ObserveRequest;
+    fn request(desired: &Self::Desired, key: &NodeKey, stage: CheckStage) -> ObserveRequest;
 
     /// The calls that the read-only login makes on a node's host.
     fn recorded_calls(desired: &Self::Desired, key: &NodeKey) -> RecordedCalls {
-        RecordedCalls { observe: Some(Self::request(desired, key, Stage::Read)), read_rbac: None }
+        RecordedCalls {
+            observe: Some(Self::request(desired, key, CheckStage::Read)),
+            read_rbac: None,
+        }
     }
 
     /// Observes all hosts concurrently.
     fn observe(
         target: &Target<Self::Desired>,
-        stage: Stage,
+        stage: CheckStage,
         limit: Duration,
     ) -> BoxFuture<'_, (Facts, Vec<HostError>)> {
         Box::pin(async move {
@@ -157,7 +160,7 @@ pub(crate) trait ResourceType: Sized + Send + Sync + 'static {
     /// its hosts. The plan of a removal runs them if the resource is on none of its hosts.
     fn query_early(
         _target: &Target<Self::Desired>,
-        _stage: Stage,
+        _stage: CheckStage,
     ) -> BoxFuture<'_, (<Self::Desired as OnHosts>::Answers, Diagnostics)> {
         Box::pin(
             async move { (<Self::Desired as OnHosts>::Answers::default(), Diagnostics::new()) },
@@ -168,7 +171,7 @@ pub(crate) trait ResourceType: Sized + Send + Sync + 'static {
     /// the planned attributes that depend on them.
     fn query<'a>(
         target: &'a Target<Self::Desired>,
-        stage: Stage,
+        stage: CheckStage,
         view: &'a mut View<Self::Desired>,
         config: &'a Self::Config,
         planned: &'a mut Self::Config,
@@ -350,7 +353,7 @@ pub(crate) async fn observe_all<K: ResourceType>(
     locked: &Locked<'_>,
 ) -> Result<(Observed, Option<HostError>), HostError> {
     let owner = desired.owner();
-    let request = |key: &NodeKey| K::request(desired, key, Stage::Change);
+    let request = |key: &NodeKey| K::request(desired, key, CheckStage::Change);
     let observe = || observe_hosts(hosts, &owner, OBSERVE_TIMEOUT, request);
     let (facts, failures) = locked.observe(observe).await?;
 

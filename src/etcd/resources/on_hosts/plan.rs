@@ -9,7 +9,7 @@ use planner::{
     consent::Consent,
     lifecycle::{
         assessment::{Assessment, Creation, Update, UpdateMode},
-        check::Stage,
+        check::CheckStage,
         clock,
         on_hosts::{OnHosts, OnHostsExt as _, View},
         resumption::check_resumption,
@@ -45,7 +45,7 @@ pub(super) async fn plan<K: ResourceType>(
     if !change.is_creation() {
         return plan_update::<K>(setup, &change, Prior::Stored).await;
     }
-    let mut draft = Draft::<K>::read(setup, &change);
+    let mut draft = PlanRequest::<K>::read(setup, &change);
     draft.plan_creation().await;
     draft.finish(change.private.clone())
 }
@@ -63,7 +63,7 @@ async fn plan_update<K: ResourceType>(
     change: &Change<K::Config>,
     prior: Prior<'_>,
 ) -> Plan<K::Config> {
-    let mut draft = Draft::<K>::read(setup, change);
+    let mut draft = PlanRequest::<K>::read(setup, change);
     let mut private = change.private.clone();
     match Observed::load(&private) {
         Ok(known) => {
@@ -83,7 +83,7 @@ async fn plan_update<K: ResourceType>(
 }
 
 /// A plan in progress.
-struct Draft<'a, K: ResourceType> {
+struct PlanRequest<'a, K: ResourceType> {
     setup: &'a Setup,
     change: &'a Change<K::Config>,
     read: Read<K::Desired>,
@@ -91,7 +91,7 @@ struct Draft<'a, K: ResourceType> {
     diagnostics: Diagnostics,
 }
 
-impl<'a, K: ResourceType> Draft<'a, K> {
+impl<'a, K: ResourceType> PlanRequest<'a, K> {
     /// Applies the defaults, and validates the result.
     fn read(setup: &'a Setup, change: &'a Change<K::Config>) -> Self {
         let mut planned = change.planned.clone();
@@ -208,7 +208,8 @@ impl<'a, K: ResourceType> Draft<'a, K> {
             let Self { change, planned, diagnostics, .. } = self;
             view.reported_unreachable = reported_unreachable(&target.hosts);
             reservation::reserve_ports(&target.hosts, view, diagnostics);
-            K::query(&target, Stage::PlanChange, view, &change.config, planned, diagnostics).await;
+            K::query(&target, CheckStage::PlanChange, view, &change.config, planned, diagnostics)
+                .await;
         }
         if let Some(desired) = &self.read.desired {
             K::set_derived(&mut self.planned, Some(desired));
@@ -225,12 +226,12 @@ impl<'a, K: ResourceType> Draft<'a, K> {
         let target @ Target { hosts, desired, .. } = &self.target(&view.desired)?;
         let Self { setup, change, planned, diagnostics, .. } = self;
         let owner = desired.owner();
-        let request = |key: &_| K::request(desired, key, Stage::PlanCreation);
+        let request = |key: &_| K::request(desired, key, CheckStage::PlanCreation);
         let timed = async {
             let started_ms = now_ms();
             (probe(hosts, &owner, request, diagnostics).await, started_ms..=now_ms())
         };
-        let early = K::query_early(target, Stage::PlanCreation);
+        let early = K::query_early(target, CheckStage::PlanCreation);
         let ((mut facts, period_ms), (answers, warnings)) = join(timed, early).await;
         resume::check_state::<K>(target, &mut facts).await;
         reservation::reserve_ports(hosts, view, diagnostics);
@@ -267,7 +268,8 @@ impl<'a, K: ResourceType> Draft<'a, K> {
         view.answers = answers;
         diagnostics.extend(clock::warn(desired, &view.observed, &period_ms));
         diagnostics.extend(warnings);
-        K::query(target, Stage::PlanCreation, view, &change.config, planned, diagnostics).await;
+        K::query(target, CheckStage::PlanCreation, view, &change.config, planned, diagnostics)
+            .await;
         resume::check_configuration(view);
         None
     }

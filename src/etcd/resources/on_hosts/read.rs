@@ -5,7 +5,7 @@ use model::{Attr, Diagnostic, Diagnostics, Path, Severity};
 use planner::{
     config::timeouts::Operation,
     lifecycle::{
-        check::Stage,
+        check::CheckStage,
         on_hosts::{OnHosts, OnHostsExt as _, View},
         read_only::unknown,
     },
@@ -57,7 +57,7 @@ pub(super) async fn refresh<K: ResourceType>(
     let Target { hosts, desired, ca } = &target;
     let limit = current.state.common().timeouts.limit(Operation::Read);
     let started_ms = now_ms();
-    let (mut facts, failures) = K::observe(&target, Stage::Read, limit).await;
+    let (mut facts, failures) = K::observe(&target, CheckStage::Read, limit).await;
     let period_ms = started_ms..=now_ms();
     let what = titled::<K::Desired>(desired.name().as_str());
     if let Some(problem) = unknown(&hosts.unreported(), |key| &hosts.target(key).host) {
@@ -90,7 +90,7 @@ pub(super) async fn refresh<K: ResourceType>(
         .keys()
         .any(|key| lock_ignoring_poison(&context.dead_hosts).stops_signing(&ca.target(key).host));
     let mut diagnostics = warn_unobserved(hosts, &view, &failures);
-    let found = K::Desired::check(Stage::Read, &view);
+    let found = K::Desired::check(CheckStage::Read, &view);
     let is_refused = found.has_errors();
     diagnostics.extend(found);
     if is_refused {

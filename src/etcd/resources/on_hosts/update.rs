@@ -8,7 +8,7 @@ use planner::{
     config::timeouts::Operation,
     lifecycle::{
         apply::{Apply, AttributeChanges, Scope},
-        check::Stage,
+        check::CheckStage,
         on_hosts::{OnHosts, OnHostsExt as _, PartialUpdate, View},
     },
     name::NodeKey,
@@ -112,7 +112,7 @@ async fn partial_plans<K: ResourceType>(
         return Vec::new();
     };
     let limit = change.planned.common().timeouts.limit(Operation::Read);
-    let (facts, _) = K::observe(&target, Stage::Change, limit).await;
+    let (facts, _) = K::observe(&target, CheckStage::Change, limit).await;
     let planned = |update: PartialUpdate<K::Desired>| {
         let mut planned = change.planned.clone();
         for key in update.deferred {
@@ -135,7 +135,7 @@ async fn try_update<K: ResourceType>(
     if let Some(state) = without_hosts(&change.prior, &change.planned) {
         return Ok(present(state, change.private.clone(), Diagnostics::new()));
     }
-    let update = Update::<K>::read(ready(setup)?, change)?;
+    let update = UpdateRequest::<K>::read(ready(setup)?, change)?;
     let apply = update.observe().await?;
     apply.check(unidentified)?;
     match apply.scope() {
@@ -145,14 +145,14 @@ async fn try_update<K: ResourceType>(
 }
 
 /// An update in progress.
-struct Update<'a, K: ResourceType> {
+struct UpdateRequest<'a, K: ResourceType> {
     context: Arc<Context>,
     change: &'a Change<K::Config>,
     prior: Read<K::Desired>,
     target: Target<K::Desired>,
 }
 
-impl<'a, K: ResourceType> Update<'a, K> {
+impl<'a, K: ResourceType> UpdateRequest<'a, K> {
     fn read(context: Arc<Context>, change: &'a Change<K::Config>) -> Result<Self, Diagnostics> {
         let mut target = Target::read::<K>(&context, &change.planned)?;
         let prior = K::read(&change.prior, &context.archives, &mut Diagnostics::new());
@@ -169,7 +169,7 @@ impl<'a, K: ResourceType> Update<'a, K> {
     async fn observe(&self) -> Result<Apply<K::Desired>, Diagnostics> {
         let Change { prior, planned, private, .. } = self.change;
         let limit = planned.common().timeouts.limit(Operation::Read);
-        let (facts, failures) = K::observe(&self.target, Stage::Change, limit).await;
+        let (facts, failures) = K::observe(&self.target, CheckStage::Change, limit).await;
         if facts.values().all(|fact| fact.known().is_none()) {
             return Err(unobserved(&self.target.hosts, &facts, &failures));
         }

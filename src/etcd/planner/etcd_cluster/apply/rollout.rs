@@ -10,7 +10,7 @@ use crate::{
         phases::{
             plan::stages,
             table::ROLLBACKS,
-            transitions::stage::{Convergence, Failure, Halt, Next, Progress, Stages, Task},
+            transitions::stage::{Convergence, DueStage, Failure, Halt, Progress, Stages, Task},
         },
     },
     lifecycle::on_hosts::View,
@@ -50,9 +50,9 @@ impl<'a> Rollout<'a> {
         let progress = progress(self.view, self.consent.as_ref(), observed);
         let task = loop {
             match self.stages.advance(&progress)? {
-                Next::Task(task) => break task,
-                Next::Halt(halt) => return Some(Err(halt)),
-                Next::Note(_) => {}
+                DueStage::Task(task) => break task,
+                DueStage::Halt(halt) => return Some(Err(halt)),
+                DueStage::Note(_) => {}
             }
         };
         if let Task::Converge(target) = &task {

@@ -16,7 +16,7 @@ use crate::{
         state::lineage::recovering,
     },
     fixture::bare,
-    lifecycle::{check::Stage, on_hosts::OnHosts as _},
+    lifecycle::{check::CheckStage, on_hosts::OnHosts as _},
     observation::{
         facts::{CopiesFact, FileFact, FileKind},
         observed::Observed,
@@ -276,7 +276,7 @@ fn plan(configured: Desired, facts: &Observed) -> Diagnostics {
     // A plan has only what the refresh has stored.
     let facts = &Observed::stored(&facts.store());
     let view = View::of(configured.with_previous(&before), facts.clone());
-    check(Stage::PlanChange, &View { before: Some(before), known: facts.clone(), ..view })
+    check(CheckStage::PlanChange, &View { before: Some(before), known: facts.clone(), ..view })
 }
 
 fn about_copies(diagnostics: &Diagnostics) -> Vec<String> {
@@ -318,7 +318,7 @@ fn the_first_error_names_surviving_disks_also_while_a_host_is_down() {
         if is_one_down {
             lose(&mut facts, "3");
         }
-        assert!(!check(Stage::Read, &View::of(desired(3), facts.clone())).has_errors());
+        assert!(!check(CheckStage::Read, &View::of(desired(3), facts.clone())).has_errors());
         let errors = about_copies(&plan(desired(3), &facts).errors());
         let [error] = &errors[..] else { panic!("{errors:?}") };
         assert!(error.contains("/var/lib/etcd/etcd-k8s-2 on node 2"), "{error}");
@@ -330,7 +330,7 @@ fn the_first_error_names_surviving_disks_also_while_a_host_is_down() {
 fn a_recovery_moves_old_directories_aside_but_a_new_cluster_does_not() {
     let facts = rebuilt([50, 52, 51]);
     let is_refused = |desired: Desired| {
-        let errors = check(Stage::PlanCreation, &View::of(desired, facts.clone())).errors();
+        let errors = check(CheckStage::PlanCreation, &View::of(desired, facts.clone())).errors();
         errors.iter().any(|error| error.summary.contains("is not managed"))
     };
     for from in ["latest", "disk:1"] {
@@ -347,7 +347,7 @@ fn a_recovery_moves_old_directories_aside_but_a_new_cluster_does_not() {
 fn restoring_an_older_disk_warns_with_both_revisions() {
     let recovery =
         recovering(&with_restore("disk:1", &[], None), &desired(3), &Observed::default());
-    let diagnostics = check(Stage::PlanCreation, &View::of(recovery, rebuilt([50, 52, 50])));
+    let diagnostics = check(CheckStage::PlanCreation, &View::of(recovery, rebuilt([50, 52, 50])));
     let [warning] = &about_copies(&diagnostics)[..] else { panic!("{diagnostics:?}") };
     assert!(warning.contains("may be newer") && warning.contains("revision 52"), "{warning}");
 }

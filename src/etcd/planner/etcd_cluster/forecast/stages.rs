@@ -17,7 +17,7 @@ use crate::{
             guards::detect_split_brain::before_full_restart,
             members::remove_members::growth,
             plan::stages,
-            transitions::stage::{Halt, Next, Progress, Task},
+            transitions::stage::{DueStage, Halt, Progress, Task},
         },
         plan::Plan,
         state::{
@@ -69,15 +69,17 @@ impl UpdateForecast {
             let observed = forecast.facts.as_ref().unwrap_or(&view.observed);
             let progress = Progress { view, observed, is_creation: false, consent: None };
             let mut stage = match stages.advance(&progress) {
-                Some(Next::Task(Task::Converge(target))) => target.desired,
-                Some(Next::Note(line)) => {
+                Some(DueStage::Task(Task::Converge(target))) => target.desired,
+                Some(DueStage::Note(line)) => {
                     forecast.lines.push(line);
                     continue;
                 }
                 // Other tasks have no steps, and other halts depend on what only an apply can
                 // observe.
-                Some(Next::Task(_) | Next::Halt(Halt::Refused(_) | Halt::Blocked(_))) => continue,
-                Some(Next::Halt(Halt::NoVersionPath(refusal))) => {
+                Some(DueStage::Task(_) | DueStage::Halt(Halt::Refused(_) | Halt::Blocked(_))) => {
+                    continue;
+                }
+                Some(DueStage::Halt(Halt::NoVersionPath(refusal))) => {
                     forecast.no_version_path = Some(refusal);
                     break;
                 }

@@ -20,7 +20,7 @@ use self::{
 use crate::{
     etcd_cluster::{change::Desired, state::cluster::ClusterState, takeover},
     lifecycle::{
-        check::{self, CREATIONS, Row, Stage},
+        check::{self, CREATIONS, CheckStage, Row},
         on_hosts,
     },
 };
@@ -29,7 +29,7 @@ use crate::{
 pub type View = on_hosts::View<Desired>;
 
 /// Runs the checks of a stage and returns their errors and warnings.
-pub(crate) fn check(stage: Stage, view: &View) -> Diagnostics {
+pub(crate) fn check(stage: CheckStage, view: &View) -> Diagnostics {
     let cluster = &ClusterState::new(&view.desired, &view.observed);
     check::run_with(CHECKS, stage, |find, diagnostics| {
         find(view, cluster, diagnostics);
@@ -38,13 +38,14 @@ pub(crate) fn check(stage: Stage, view: &View) -> Diagnostics {
 
 type Find = fn(&View, &ClusterState<'_>, &mut Diagnostics);
 
-const fn row(stages: &'static [Stage], find: Find) -> Row<Find> {
+const fn row(stages: &'static [CheckStage], find: Find) -> Row<Find> {
     Row { stages, find }
 }
 
-const PLANS: &[Stage] = &[Stage::PlanCreation, Stage::PlanChange];
-const CHANGES: &[Stage] = &[Stage::PlanChange, Stage::Change];
-const WRITES: &[Stage] = &[Stage::PlanCreation, Stage::Creation, Stage::PlanChange, Stage::Change];
+const PLANS: &[CheckStage] = &[CheckStage::PlanCreation, CheckStage::PlanChange];
+const CHANGES: &[CheckStage] = &[CheckStage::PlanChange, CheckStage::Change];
+const WRITES: &[CheckStage] =
+    &[CheckStage::PlanCreation, CheckStage::Creation, CheckStage::PlanChange, CheckStage::Change];
 
 const CHECKS: &[Row<Find>] = &[
     // Plan only: a plan that fails these checks is never applied.
@@ -52,23 +53,26 @@ const CHECKS: &[Row<Find>] = &[
     row(PLANS, announcement::announce),
     row(PLANS, client_address::announce),
     row(PLANS, checks::certificates_and_tokens),
-    row(&[Stage::PlanChange], checks::skipped),
-    row(&[Stage::PlanChange], checks::allowed_changes),
-    row(&[Stage::PlanChange], checks::lost_cluster),
-    row(&[Stage::PlanCreation, Stage::Creation, Stage::PlanChange], checks::backup_to_restore),
-    row(&[Stage::PlanChange], used_trigger::check),
-    row(&[Stage::PlanChange], quorum_returned::check),
-    row(&[Stage::PlanChange], older_copy::check_change),
-    row(&[Stage::PlanCreation], older_copy::check_creation),
+    row(&[CheckStage::PlanChange], checks::skipped),
+    row(&[CheckStage::PlanChange], checks::allowed_changes),
+    row(&[CheckStage::PlanChange], checks::lost_cluster),
+    row(
+        &[CheckStage::PlanCreation, CheckStage::Creation, CheckStage::PlanChange],
+        checks::backup_to_restore,
+    ),
+    row(&[CheckStage::PlanChange], used_trigger::check),
+    row(&[CheckStage::PlanChange], quorum_returned::check),
+    row(&[CheckStage::PlanChange], older_copy::check_change),
+    row(&[CheckStage::PlanCreation], older_copy::check_creation),
     // This does not run at plan time, because the same apply may create the new machine. Recovery
     // from quorum loss has no working node to lose.
-    row(&[Stage::Change], checks::new_hosts_are_reachable),
+    row(&[CheckStage::Change], checks::new_hosts_are_reachable),
     row(CHANGES, superseded::check_change),
     // Hosts that join get the same admission checks as the hosts of a new cluster.
     row(CHANGES, checks::joining_hosts),
     row(CHANGES, checks::new_addresses),
-    row(&[Stage::PlanChange], readdress::warn),
-    row(&[Stage::Change], readdress::refuse),
+    row(&[CheckStage::PlanChange], readdress::warn),
+    row(&[CheckStage::Change], readdress::refuse),
     // Creation checks run again after the lock is taken, because another run may have created the
     // cluster in the meantime.
     row(CREATIONS, checks::unfinished_creation),
@@ -79,36 +83,39 @@ const CHECKS: &[Row<Find>] = &[
     row(CHANGES, takeover::check_change),
     // Only the hosts can tell whether the name is registered to an unfinished creation of this
     // cluster.
-    row(&[Stage::PlanCreation], checks::planned_registration),
-    row(&[Stage::Creation], checks::registration),
+    row(&[CheckStage::PlanCreation], checks::planned_registration),
+    row(&[CheckStage::Creation], checks::registration),
     row(CREATIONS, checks::resumed_creation),
     row(CREATIONS, leftovers::check_leftovers),
     // A missing ledger is reported before any other finding about the hosts.
-    row(&[Stage::Read, Stage::Removal], checks::lost_ledger),
+    row(&[CheckStage::Read, CheckStage::Removal], checks::lost_ledger),
     // A destroy would remove the running cluster from its CA's register.
-    row(&[Stage::Removal], checks::moved_cluster),
-    row(&[Stage::Read, Stage::PlanChange, Stage::Change], checks::unmanaged_data),
-    row(&[Stage::Read, Stage::Change], checks::other_cluster),
+    row(&[CheckStage::Removal], checks::moved_cluster),
+    row(&[CheckStage::Read, CheckStage::PlanChange, CheckStage::Change], checks::unmanaged_data),
+    row(&[CheckStage::Read, CheckStage::Change], checks::other_cluster),
     // A plan only rechecks machines if a host is new or its route changed. The refresh has checked
     // the others.
-    row(&[Stage::PlanChange], checks::changed_machines),
-    row(&[Stage::Change], checks::machines),
-    row(&[Stage::Departure, Stage::Change], drained::refuse),
+    row(&[CheckStage::PlanChange], checks::changed_machines),
+    row(&[CheckStage::Change], checks::machines),
+    row(&[CheckStage::Departure, CheckStage::Change], drained::refuse),
     // This is not an error at plan time, because a destroy plans first.
-    row(&[Stage::Change], checks::reissued_root),
-    row(&[Stage::PlanChange], checks::planned_rotation),
-    row(&[Stage::Change], checks::unfinished_rotation),
+    row(&[CheckStage::Change], checks::reissued_root),
+    row(&[CheckStage::PlanChange], checks::planned_rotation),
+    row(&[CheckStage::Change], checks::unfinished_rotation),
     row(WRITES, checks::disks),
     row(WRITES, checks::directories),
     row(PLANS, checks::debian_package),
-    row(&[Stage::PlanCreation, Stage::PlanChange, Stage::Change], ca_rotation::check_roots),
+    row(
+        &[CheckStage::PlanCreation, CheckStage::PlanChange, CheckStage::Change],
+        ca_rotation::check_roots,
+    ),
     // Authentication may have been disabled since the plan.
     row(WRITES, password_only::check),
     // The database may have grown since the plan.
     row(CHANGES, checks::quota),
     row(CHANGES, checks::new_user),
-    row(&[Stage::PlanChange], checks::any_host_is_observed),
-    row(&[Stage::Read], checks::health),
+    row(&[CheckStage::PlanChange], checks::any_host_is_observed),
+    row(&[CheckStage::Read], checks::health),
 ];
 
 #[cfg(test)]
@@ -116,7 +123,7 @@ mod tests {
     use super::*;
     use crate::etcd_cluster::fixture::{desired, host_mut, lose, observed, rewrite};
 
-    fn diagnostics(stage: Stage, change: impl Fn(&mut View)) -> Vec<String> {
+    fn diagnostics(stage: CheckStage, change: impl Fn(&mut View)) -> Vec<String> {
         let configured = desired(3);
         let facts = observed(&configured);
         let mut view = View::of(configured, facts);
@@ -127,7 +134,9 @@ mod tests {
 
     #[test]
     fn healthy_cluster_passes_at_every_stage() {
-        for stage in [Stage::PlanChange, Stage::Change, Stage::Read, Stage::Removal] {
+        for stage in
+            [CheckStage::PlanChange, CheckStage::Change, CheckStage::Read, CheckStage::Removal]
+        {
             assert_eq!(diagnostics(stage, |_| {}), Vec::<String>::new(), "{stage:?}");
         }
     }
@@ -149,8 +158,8 @@ mod tests {
                 diagnostics.filter(|diagnostic| diagnostic.summary.starts_with("/srv/app on"));
             own.next().map(|diagnostic| diagnostic.is_error())
         };
-        assert_eq!(found(Stage::PlanCreation, true), Some(true));
-        assert_eq!(found(Stage::PlanChange, false), Some(false));
+        assert_eq!(found(CheckStage::PlanCreation, true), Some(true));
+        assert_eq!(found(CheckStage::PlanChange, false), Some(false));
     }
 
     #[test]
@@ -171,9 +180,9 @@ mod tests {
             let summaries = diagnostics(stage, unreachable);
             summaries.iter().any(|summary| summary.contains(words))
         };
-        assert!(reports(Stage::PlanCreation, "already serves a cluster"));
-        assert!(!reports(Stage::PlanCreation, "serves another cluster"));
-        assert!(reports(Stage::Creation, "serves another cluster"));
+        assert!(reports(CheckStage::PlanCreation, "already serves a cluster"));
+        assert!(!reports(CheckStage::PlanCreation, "serves another cluster"));
+        assert!(reports(CheckStage::Creation, "serves another cluster"));
     }
 
     #[test]
@@ -183,7 +192,7 @@ mod tests {
             host.owner.as_mut().expect("an owner").id = "another".to_owned();
             host.machine_id = "another".to_owned();
         };
-        for stage in [Stage::Change, Stage::Read] {
+        for stage in [CheckStage::Change, CheckStage::Read] {
             assert_eq!(diagnostics(stage, other), ["Another cluster k8s is on 10.0.1.12"]);
         }
     }
@@ -198,21 +207,21 @@ mod tests {
             let data = host.files.get_mut(&data).expect("data");
             (data.owner, data.populated) = (String::new(), true);
         };
-        let one = diagnostics(Stage::Read, |view| forget(view, "1"));
+        let one = diagnostics(CheckStage::Read, |view| forget(view, "1"));
         assert!(one[0].contains("unmanaged data"), "{one:?}");
         let all = |view: &mut View| ["1", "2", "3"].iter().for_each(|node| forget(view, node));
-        assert_eq!(diagnostics(Stage::Read, all), Vec::<String>::new());
+        assert_eq!(diagnostics(CheckStage::Read, all), Vec::<String>::new());
         let unreachable = |view: &mut View| {
             for node in ["1", "2", "3"] {
                 lose(&mut view.observed, node);
             }
         };
-        assert_eq!(diagnostics(Stage::PlanChange, unreachable).len(), 1);
+        assert_eq!(diagnostics(CheckStage::PlanChange, unreachable).len(), 1);
         let forgiving = |view: &mut View| {
             unreachable(view);
             view.stores_settings_only = true;
         };
-        assert_eq!(diagnostics(Stage::PlanChange, forgiving), Vec::<String>::new());
+        assert_eq!(diagnostics(CheckStage::PlanChange, forgiving), Vec::<String>::new());
     }
 
     #[test]
@@ -226,7 +235,7 @@ mod tests {
             }
         };
         assert_eq!(
-            diagnostics(Stage::Change, rotated),
+            diagnostics(CheckStage::Change, rotated),
             ["The cluster has an unfinished CA rotation"]
         );
     }

@@ -4,7 +4,7 @@ use crate::{
         Config, Desired, View,
         fixture::{bare, config, describe_plan, host, observation_of, read_with, validate_with},
     },
-    lifecycle::{check::Stage, on_hosts::OnHosts as _},
+    lifecycle::{check::CheckStage, on_hosts::OnHosts as _},
     observation::facts::{CertificateFact, HostFacts},
 };
 
@@ -65,7 +65,7 @@ fn invalid(change: impl Fn(&mut Certificates)) -> Vec<String> {
     found.map(|diagnostic| diagnostic.summary).collect()
 }
 
-fn summaries(stage: Stage, view: &View) -> Vec<String> {
+fn summaries(stage: CheckStage, view: &View) -> Vec<String> {
     let found = Desired::check(stage, view).0.into_iter();
     found.map(|diagnostic| diagnostic.summary).collect()
 }
@@ -76,7 +76,7 @@ fn changed(before: &Parsed, after: &Parsed) -> Vec<String> {
     let mut view = View::of(desired, observation_of(host(&before)));
     view.before = Some(before);
     view.answers.now_ms = Some(NOW_MS);
-    summaries(Stage::PlanChange, &view)
+    summaries(CheckStage::PlanChange, &view)
 }
 
 #[test]
@@ -165,7 +165,7 @@ fn files_to_import_need_normalized_absolute_paths() {
 #[test]
 fn a_creation_checks_the_files_to_import_and_takes_no_chain() {
     let created = |config: &Parsed, host: HostFacts| {
-        summaries(Stage::PlanCreation, &View::of(read(config), observation_of(host)))
+        summaries(CheckStage::PlanCreation, &View::of(read(config), observation_of(host)))
     };
     let refused = ["Cannot import the CA on node 1 (10.0.1.10)"];
     assert_eq!(created(&from_files(), bare()), refused);

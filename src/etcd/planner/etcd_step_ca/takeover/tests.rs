@@ -9,7 +9,7 @@ use crate::{
     },
     fixture::running,
     host::rendered_file::sha256,
-    lifecycle::{check::Stage, on_hosts::OnHosts as _},
+    lifecycle::{check::CheckStage, on_hosts::OnHosts as _},
     observation::facts::{JournalFact, PortFact},
 };
 
@@ -40,7 +40,7 @@ fn with_previous(mut host: HostFacts, root: &[u8]) -> HostFacts {
 
 /// The attributes with errors in the plan of a creation.
 fn errors(config: &Config, observed: Observed) -> Vec<String> {
-    let found = Desired::check(Stage::PlanCreation, &View::of(read(config), observed)).0;
+    let found = Desired::check(CheckStage::PlanCreation, &View::of(read(config), observed)).0;
     let errors = found.into_iter().filter(model::Diagnostic::is_error);
     errors.map(|diagnostic| diagnostic.path.dotted()).collect()
 }
@@ -124,7 +124,7 @@ fn only_an_adopted_ca_can_get_the_attribute_later() {
     let change = |before: &Desired, desired: &Desired, host: &HostFacts| {
         let mut view = View::of(desired.clone(), observation_of(host.clone()));
         view.before = Some(before.clone());
-        let found = Desired::check(Stage::PlanChange, &view).0;
+        let found = Desired::check(CheckStage::PlanChange, &view).0;
         found.iter().map(model::Diagnostic::is_error).collect::<Vec<_>>()
     };
     let mut host = host(&with);

@@ -8,7 +8,7 @@ use planner::{
     config::timeouts::{self, Operation as Timeout},
     etcd_cluster::{Config, Desired, Observed, Operation, View},
     lifecycle::{
-        check::Stage,
+        check::CheckStage,
         on_hosts::{Forecast, OnHosts as _, OnHostsExt as _},
     },
 };
@@ -136,7 +136,7 @@ impl OperationAction {
             desired: before.performing(self.operation),
         };
         let limit = cluster.common.timeouts.limit(Timeout::Read);
-        let (facts, failures) = EtcdCluster::observe(&target, Stage::Change, limit).await;
+        let (facts, failures) = EtcdCluster::observe(&target, CheckStage::Change, limit).await;
         if facts.values().all(|fact| fact.known().is_none()) {
             return Err(unobserved(&target.hosts, &facts, &failures));
         }
@@ -150,7 +150,7 @@ impl OperationAction {
                 return Err(refusal);
             }
         }
-        let diagnostics = Desired::check(Stage::Change, &view);
+        let diagnostics = Desired::check(CheckStage::Change, &view);
         if diagnostics.has_errors() {
             return Err(diagnostics);
         }

@@ -32,22 +32,22 @@ pub(crate) async fn run(
     progress: Option<&Progress>,
 ) -> RunResult {
     let mut rollout = Rollout::new(&job.view, job.desired, job.announced.clone());
-    let mut apply = Apply::new(&job, limits, progress);
+    let mut runner = TaskRunner::new(&job, limits, progress);
     let mut result = Ok(());
-    while let Some(task) = rollout.next_task(&apply.observed) {
+    while let Some(task) = rollout.next_task(&runner.observed) {
         let outcome = match task {
-            Ok(task) => Box::pin(apply.perform(task, rollout.guards())).await,
+            Ok(task) => Box::pin(runner.perform(task, rollout.guards())).await,
             Err(Halt::Refused(refusal) | Halt::NoVersionPath(refusal)) => {
                 Err(Error::Observe(refusal.into()))
             }
             Err(Halt::Blocked(blocker)) => Err(Error::Blocked(vec![blocker.to_string()])),
         };
         if let Err(error) = &outcome {
-            rollout.fail(failure(error), &apply.observed);
+            rollout.fail(failure(error), &runner.observed);
         }
         match (&mut result, rollout.rollback_version()) {
             (Ok(()), _) => result = outcome,
-            (Err(error), Some(version)) => apply.report_rollback(error, &version, &outcome),
+            (Err(error), Some(version)) => runner.report_rollback(error, &version, &outcome),
             (Err(_), None) => {
                 if let Err(error) = outcome {
                     tracing::warn!(error = chain(&error), "a rollback failed");
@@ -56,12 +56,12 @@ pub(crate) async fn run(
         }
     }
     if result.is_ok() && !job.is_partial {
-        Box::pin(update_records(&job, &apply.observed)).await;
+        Box::pin(update_records(&job, &runner.observed)).await;
     }
     if !matches!(result, Err(Error::Cancelled(_))) {
-        Box::pin(restore::back_up(&job, &apply.observed)).await;
+        Box::pin(restore::back_up(&job, &runner.observed)).await;
     }
-    apply.finish(result)
+    runner.finish(result)
 }
 
 /// Records a changed configuration on the hosts that no step has written it to. The cluster does
@@ -101,7 +101,7 @@ fn failure(error: &Error) -> Failure {
 }
 
 /// What the tasks of an apply share.
-struct Apply<'a, 'b> {
+struct TaskRunner<'a, 'b> {
     job: &'a Job<'b, EtcdCluster>,
     limits: Limits,
     progress: Option<&'a Progress>,
@@ -118,7 +118,7 @@ struct Apply<'a, 'b> {
     archives: BTreeMap<Version, BTreeMap<String, String>>,
 }
 
-impl<'a, 'b> Apply<'a, 'b> {
+impl<'a, 'b> TaskRunner<'a, 'b> {
     fn new(job: &'a Job<'b, EtcdCluster>, limits: Limits, progress: Option<&'a Progress>) -> Self {
         Self {
             job,

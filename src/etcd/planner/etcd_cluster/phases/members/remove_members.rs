@@ -190,7 +190,7 @@ mod tests {
             spec::restore::Restore,
         },
         lifecycle::{
-            check::Stage,
+            check::CheckStage,
             on_hosts::{OnHosts as _, View},
         },
         observation::facts::{Fact, HostFacts},
@@ -388,7 +388,7 @@ mod tests {
             joining: [key("2")].into(),
             ..View::of(configured, observed)
         };
-        let diagnostics = Desired::check(Stage::Change, &view);
+        let diagnostics = Desired::check(CheckStage::Change, &view);
         assert!(diagnostics.has_errors());
         assert_eq!(diagnostics.0[0].summary, "The new host of node 2 (10.0.1.14) is unreachable");
     }

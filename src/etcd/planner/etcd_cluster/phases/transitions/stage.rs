@@ -60,7 +60,7 @@ impl Stage {
 pub(crate) struct Stages(VecDeque<Stage>);
 
 /// A stage after all decisions before it have been made.
-pub(crate) enum Next {
+pub(crate) enum DueStage {
     Task(Task),
     Note(String),
     Halt(Halt),
@@ -68,15 +68,15 @@ pub(crate) enum Next {
 
 impl Stages {
     /// Makes the decisions that are due, and removes the stage after them.
-    pub(crate) fn advance(&mut self, progress: &Progress<'_>) -> Option<Next> {
+    pub(crate) fn advance(&mut self, progress: &Progress<'_>) -> Option<DueStage> {
         loop {
             match self.0.pop_front()? {
-                Stage::Perform(task) => return Some(Next::Task(task)),
-                Stage::Note(line) => return Some(Next::Note(line)),
+                Stage::Perform(task) => return Some(DueStage::Task(task)),
+                Stage::Note(line) => return Some(DueStage::Note(line)),
                 Stage::Decide(decision, desired) => {
                     match decision(progress, &ClusterState::new(&desired, progress.observed)) {
                         Ok(stages) => self.0 = stages.into_iter().chain(self.0.drain(..)).collect(),
-                        Err(halt) => return Some(Next::Halt(halt)),
+                        Err(halt) => return Some(DueStage::Halt(halt)),
                     }
                 }
             }

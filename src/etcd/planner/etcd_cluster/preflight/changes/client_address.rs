@@ -78,7 +78,7 @@ mod tests {
             render::{files::InitialState, install::written},
         },
         host::item::Item,
-        lifecycle::{check::Stage, on_hosts::OnHosts as _},
+        lifecycle::{check::CheckStage, on_hosts::OnHosts as _},
         observation::facts::PortConflict,
     };
 
@@ -91,7 +91,7 @@ mod tests {
         View { before: Some(before.clone()), known: observed(before), ..view }
     }
 
-    fn summaries(stage: Stage, view: &View) -> Vec<String> {
+    fn summaries(stage: CheckStage, view: &View) -> Vec<String> {
         preflight::check(stage, view).0.into_iter().map(|found| found.summary).collect()
     }
 
@@ -126,21 +126,21 @@ mod tests {
             (change(&all, &node), "only on the nodes' addresses"),
         ] {
             let summary = format!("Cluster k8s will listen for clients {exposure}");
-            assert_eq!(summaries(Stage::PlanChange, &view), [summary]);
+            assert_eq!(summaries(CheckStage::PlanChange, &view), [summary]);
             let steps = Desired::forecast(&view).steps.join("\n");
             assert!(steps.contains("restart nodes 1, 2, 3 one at a time"), "{steps}");
             assert!(!steps.contains("certificate"), "{steps}");
         }
-        assert_eq!(summaries(Stage::PlanChange, &change(&all, &all)), [""; 0]);
+        assert_eq!(summaries(CheckStage::PlanChange, &change(&all, &all)), [""; 0]);
         let moved = change(&all, &all.with(|next| next.client_port = 2479));
-        assert!(summaries(Stage::PlanChange, &moved).concat().contains("on all addresses"));
+        assert!(summaries(CheckStage::PlanChange, &moved).concat().contains("on all addresses"));
     }
 
     #[test]
     fn a_service_on_another_address_of_the_port_is_refused_before_any_restart() {
         let node = desired(3);
         let mut view = change(&node, &node.with(|next| next.client_address = ClientAddress::All));
-        assert_eq!(questions(Stage::PlanChange, &view), [Question::PortProbes]);
+        assert_eq!(questions(CheckStage::PlanChange, &view), [Question::PortProbes]);
         let mut probed = observed(&node);
         host_mut(&mut probed, "3").port_conflicts = vec![PortConflict {
             service: "haproxy.service".to_owned(),
@@ -148,9 +148,9 @@ mod tests {
         }];
         let refusal = "Port 2379 on 10.0.1.13 is already in use".to_owned();
         view.answers.port_probes = Some(probed.clone());
-        assert!(summaries(Stage::PlanChange, &view).contains(&refusal));
+        assert!(summaries(CheckStage::PlanChange, &view).contains(&refusal));
         view.answers.port_probes = None;
         view.observed = probed;
-        assert!(summaries(Stage::Change, &view).contains(&refusal));
+        assert!(summaries(CheckStage::Change, &view).contains(&refusal));
     }
 }

@@ -83,7 +83,7 @@ mod tests {
             preflight::{self, View},
             spec::restore::Restore,
         },
-        lifecycle::{check::Stage, on_hosts::OnHosts as _},
+        lifecycle::{check::CheckStage, on_hosts::OnHosts as _},
         observation::observed::Observed,
     };
 
@@ -123,7 +123,7 @@ mod tests {
             known: facts.clone(),
             ..View::of(cluster.with_previous(before), facts.clone())
         };
-        let diagnostics = preflight::check(Stage::PlanChange, &view).0;
+        let diagnostics = preflight::check(CheckStage::PlanChange, &view).0;
         diagnostics.iter().any(|found| found.is_error() && found.summary.ends_with("this trigger"))
     }
 
@@ -185,7 +185,7 @@ mod tests {
             host_mut(&mut reinstalled, node).owner = None;
         }
         let known = Observed::stored(&reinstalled.with_last_known_machines(&lost).store());
-        let recovery = desired(3).recreated(&configured("fire"), &known, Stage::Change);
+        let recovery = desired(3).recreated(&configured("fire"), &known, CheckStage::Change);
         let recovery = recovery.expect("a recovery");
         // These facts are those of an import, which has no private state.
         let mut recovered = observed(&desired(3));

@@ -64,7 +64,7 @@ mod tests {
             preflight::{self, View},
             spec::restore::{Restore, Restored},
         },
-        lifecycle::{check::Stage, on_hosts::OnHosts as _},
+        lifecycle::{check::CheckStage, on_hosts::OnHosts as _},
         observation::{facts::Fact, observed::Observed},
     };
 
@@ -94,7 +94,7 @@ mod tests {
             known: refreshed.clone(),
             ..View::of(configured, facts)
         };
-        let diagnostics = preflight::check(Stage::PlanChange, &view).0;
+        let diagnostics = preflight::check(CheckStage::PlanChange, &view).0;
         diagnostics.iter().any(|found| found.is_error() && found.summary.ends_with("quorum again"))
     }
 

@@ -177,7 +177,7 @@ mod tests {
             state::lineage::recovering,
         },
         lifecycle::{
-            check::Stage,
+            check::CheckStage,
             on_hosts::{OnHosts as _, OnHostsExt as _},
         },
         observation::observed::Observed,
@@ -203,7 +203,7 @@ mod tests {
             joining: configured.joining(before),
             ..View::of(configured, found)
         };
-        let errors = check(Stage::Change, &view).errors();
+        let errors = check(CheckStage::Change, &view).errors();
         errors
             .iter()
             .map(|error| format!("{}: {}", error.summary, error.hint))
@@ -242,7 +242,7 @@ mod tests {
             recovering(&desired(3), &recovered(2), &Observed::default()),
             observed(&desired(3)),
         );
-        let errors = check(Stage::PlanCreation, &view).errors().0;
+        let errors = check(CheckStage::PlanCreation, &view).errors().0;
         assert!(errors.len() == 1 && errors[0].summary.starts_with("A superseded"), "{errors:?}");
     }
 
@@ -255,7 +255,7 @@ mod tests {
             );
             view.answers.backup = Some(("monday".to_owned(), None));
             view.answers.configured_backup = Some(configured.to_owned());
-            let mut errors = check(Stage::PlanCreation, &view).errors().0.into_iter();
+            let mut errors = check(CheckStage::PlanCreation, &view).errors().0.into_iter();
             errors.find(|error| error.summary.ends_with("another backup")).map(|error| error.hint)
         };
         assert_eq!(hint("monday"), None);

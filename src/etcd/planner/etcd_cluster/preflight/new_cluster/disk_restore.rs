@@ -11,14 +11,14 @@ use crate::{
         spec::{config::Config, restore::DiskSource},
         state::lineage::next_incarnation,
     },
-    lifecycle::check::Stage,
+    lifecycle::check::CheckStage,
     units::size,
 };
 
 /// Pins the directory by its revision. Returns its location and a description of its data, unless
 /// it cannot be restored.
 pub fn plan_disk_restore(
-    stage: Stage,
+    stage: CheckStage,
     source: &DiskSource,
     view: &mut View,
     diagnostics: &mut Diagnostics,
@@ -28,7 +28,7 @@ pub fn plan_disk_restore(
     let place = Config::RESTORE.member(RestoreConfig::FROM);
     let key = &source.key;
     let summary = format!("Cluster {name} cannot be restored from {source}");
-    if !matches!(stage, Stage::PlanCreation | Stage::Creation) {
+    if !matches!(stage, CheckStage::PlanCreation | CheckStage::Creation) {
         diagnostics
             .error(
                 place,
@@ -49,7 +49,7 @@ pub fn plan_disk_restore(
     let label = desired.label(key);
     let Some(copies) = view.observed.host(key).and_then(|host| host.copies.as_ref()) else {
         let cause = format!("The data on {label} could not be read.");
-        if stage == Stage::Creation {
+        if stage == CheckStage::Creation {
             diagnostics.error(place, summary, cause).hint("Nothing was changed. Apply again.");
         } else {
             let summary = format!("The data of {source} cannot be checked yet");
@@ -101,7 +101,7 @@ mod tests {
     use crate::etcd_cluster::fixture::{bare, desired, key, observed_as};
 
     /// The only diagnostic for a restore from `node`, while no host has reported its data.
-    fn diagnostic(stage: Stage, node: &str) -> Diagnostic {
+    fn diagnostic(stage: CheckStage, node: &str) -> Diagnostic {
         let mut view = View::of(desired(3), observed_as(&desired(3), bare));
         let source = DiskSource { key: key(node), revision: None };
         let mut diagnostics = Diagnostics::default();
@@ -112,7 +112,7 @@ mod tests {
 
     #[test]
     fn an_existing_cluster_is_not_restored_from_a_disk() {
-        for stage in [Stage::PlanChange, Stage::Change] {
+        for stage in [CheckStage::PlanChange, CheckStage::Change] {
             let found = diagnostic(stage, "1");
             assert!(found.is_error(), "{found:?}");
             assert!(found.cause.contains("only if no host has the cluster"), "{found:?}");
@@ -121,14 +121,14 @@ mod tests {
 
     #[test]
     fn the_disk_must_belong_to_a_configured_node() {
-        let found = diagnostic(Stage::PlanCreation, "4");
+        let found = diagnostic(CheckStage::PlanCreation, "4");
         assert!(found.is_error(), "{found:?}");
         assert!(found.cause.starts_with("\"4\" is not a key of nodes"), "{found:?}");
     }
 
     #[test]
     fn an_unreadable_disk_is_a_warning_in_the_plan_and_fails_the_apply() {
-        for (stage, is_error) in [(Stage::PlanCreation, false), (Stage::Creation, true)] {
+        for (stage, is_error) in [(CheckStage::PlanCreation, false), (CheckStage::Creation, true)] {
             let found = diagnostic(stage, "1");
             assert_eq!(found.is_error(), is_error, "{found:?}");
             assert!(found.cause.contains("node 1 (10.0.1.11) could not be read"), "{found:?}");

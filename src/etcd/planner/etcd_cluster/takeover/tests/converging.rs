@@ -193,7 +193,7 @@ fn the_gateway_stays_without_restarting_members_that_converged_without_it() {
     assert!(planned(&on, &without).contains("restart node 1"));
     assert!(planned(&off, &with).contains("restart node 1"));
     let view = crate::lifecycle::on_hosts::View::of(on, Observed::default());
-    assert!(!Desired::check(crate::lifecycle::check::Stage::PlanCreation, &view).has_errors());
+    assert!(!Desired::check(crate::lifecycle::check::CheckStage::PlanCreation, &view).has_errors());
 }
 
 #[test]

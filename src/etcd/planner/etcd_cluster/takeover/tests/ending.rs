@@ -1,18 +1,20 @@
 //! Members that give up the previous tool's certificates after `take_over` is removed.
 
 use super::*;
-use crate::etcd_cluster::{
-    fixture::{lose_data, unlist},
-    needs_copies, original_certificates,
-    phases::transitions::{
-        migrate_certificates::TRANSITION,
-        stage::{Halt, Progress, Stage},
+use crate::{
+    etcd_cluster::{
+        fixture::{lose_data, unlist},
+        needs_copies, original_certificates,
+        phases::transitions::{
+            migrate_certificates::TRANSITION,
+            stage::{Halt, Progress, Stage},
+        },
+        spec::trust::roots_path,
+        state::cluster::ClusterState,
+        takeover::stale_copies,
     },
-    spec::trust::roots_path,
-    state::cluster::ClusterState,
-    takeover::stale_copies,
+    lifecycle::{assessment::Update, on_hosts::View},
 };
-use crate::lifecycle::{assessment::Update, on_hosts::View};
 
 fn at_stage(trust: Trust) -> Desired {
     desired(3).with(|next| next.trust = trust)

@@ -474,6 +474,6 @@ fn a_version_that_no_new_cluster_gets_is_a_warning() {
     let mut old = requested(3);
     old.version.patch = 9;
     let view = crate::lifecycle::on_hosts::View::of(old, Observed::default());
-    let diagnostics = Desired::check(crate::lifecycle::check::Stage::PlanCreation, &view);
+    let diagnostics = Desired::check(crate::lifecycle::check::CheckStage::PlanCreation, &view);
     assert!(!diagnostics.has_errors() && !diagnostics.0.is_empty(), "{diagnostics:?}");
 }

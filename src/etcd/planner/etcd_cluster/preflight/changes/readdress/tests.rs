@@ -17,7 +17,7 @@ use crate::{
             network::peer_urls::update,
         },
     },
-    lifecycle::{check::Stage, on_hosts::OnHosts as _},
+    lifecycle::{check::CheckStage, on_hosts::OnHosts as _},
     observation::{
         facts::{CheckResult, Dial, PortFact},
         observed::Observed,
@@ -246,7 +246,7 @@ fn refuses_ports_in_use_and_missing_addresses() {
         edit_facts(&mut observed);
         let mut view = View::of(configured, observed);
         view.before = Some(before);
-        let found = preflight::check(Stage::Change, &view).0.into_iter();
+        let found = preflight::check(CheckStage::Change, &view).0.into_iter();
         found
             .filter(model::Diagnostic::is_error)
             .map(|diagnostic| diagnostic.summary)
