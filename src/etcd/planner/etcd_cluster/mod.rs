@@ -5,6 +5,7 @@ mod blocker;
 mod change;
 pub mod copies;
 mod diagnose;
+mod expect;
 mod findings;
 #[cfg(test)]
 pub(crate) mod fixture;
@@ -28,7 +29,6 @@ pub use apply::{
     creation::{is_abandoned, may_hold_data},
     failed_start::{discard_data, start_hints},
     final_snapshot::{earlier_final_snapshot, needs_new_final_snapshot},
-    notes::{Note, Notes},
     records::updated_records,
     restore::{
         NodeRestore, Previous, directories_with_rules, diverged_members, kept_rules_in_use,
@@ -89,6 +89,7 @@ pub use render::{
         to_start, written, written_without_restart,
     },
     layout::{idle_timers, units, user},
+    notes::{Note, Notes},
     proxy::written_with_proxy,
     restoration::{
         Restoration, Shutdown, backup_in_progress, backup_to_restore, describe_effects,

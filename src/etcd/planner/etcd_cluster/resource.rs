@@ -7,7 +7,7 @@ use model::{AttributeName, Diagnostics};
 use crate::{
     config::node::Node,
     etcd_cluster::{
-        apply::{creation::may_hold_data, notes::Notes},
+        apply::creation::may_hold_data,
         change::{Change, Desired, nodes::forces_new_cluster},
         copies::has_unmanaged_data,
         diagnose::diagnose,
@@ -20,6 +20,7 @@ use crate::{
             new_cluster::unfinished_create::identified,
         },
         questions::Answers,
+        render::notes::Notes,
         spec::trust::Trust,
         state::{
             cluster::ClusterState,

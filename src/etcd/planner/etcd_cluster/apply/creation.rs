@@ -2,7 +2,7 @@
 
 use crate::{
     etcd_cluster::{
-        apply::notes::Notes, change::Desired, spec::trust::Trust, state::cluster::ClusterState,
+        change::Desired, render::notes::Notes, spec::trust::Trust, state::cluster::ClusterState,
     },
     lifecycle::creation::unfinished,
     observation::observed::Observed,

@@ -4,7 +4,6 @@
 pub(crate) mod creation;
 pub(crate) mod failed_start;
 pub(crate) mod final_snapshot;
-pub(crate) mod notes;
 pub(crate) mod records;
 pub(crate) mod restore;
 pub(crate) mod rollout;

@@ -310,13 +310,15 @@ mod tests {
     use super::*;
     use crate::{
         etcd_cluster::{
-            apply::notes::{Note, Notes},
             fixture::{
                 bare, desired, host_mut, key, lose, lose_data, observed, observed_as, relist,
                 silence, stop,
             },
             phases::transitions::roll_back::roll_back_join,
-            render::files::{InitialState, fingerprint},
+            render::{
+                files::{InitialState, fingerprint},
+                notes::{Note, Notes},
+            },
             spec::restore::{Restore, Restored},
             state::inputs::healthy_peer::healthy_peer,
             step::Removal,

@@ -2,17 +2,15 @@
 //!
 //! Such an error shows only if it hides a disruptive step, and then much later, as a refused apply.
 //! So an apply with debug logging compares each wave with the one that it would have taken on the
-//! [expected](super::expect) facts. The simulation fails on every difference.
+//! [expected](crate::etcd_cluster::expect) facts. The simulation fails on every difference.
 
 use crate::{
     etcd_cluster::{
         apply::run::Run,
         blocker::{Blocker, sentences},
         change::Desired,
-        forecast::{
-            expect::{expect, without_member_id},
-            stages::with_its_wait,
-        },
+        expect::{expect, without_member_id},
+        forecast::stages::with_its_wait,
         plan::Plan,
         step::Step,
     },

@@ -8,7 +8,7 @@ use formats::pki::role::Role;
 use crate::{
     etcd_cluster::{
         change::{Desired, nodes::joining},
-        forecast::expect::expect,
+        expect::expect,
         phases::transitions::rotate_ca::may_have_unobserved_members,
         state::cluster::ClusterState,
         step::Step,

@@ -2,7 +2,6 @@
 
 pub(crate) mod audit;
 mod checks;
-pub(crate) mod expect;
 pub(crate) mod first_facts;
 pub(crate) mod stages;
 

@@ -1,4 +1,4 @@
-//! Runs the stages and the waves of one update as an apply would, on [expected](super::expect)
+//! Runs the stages and the waves of one update as an apply would, on [expected](crate::etcd_cluster::expect)
 //! facts instead of observed ones.
 
 use model::Diagnostic;
@@ -9,10 +9,8 @@ use crate::{
         apply::run::Run,
         blocker::{Blocker, Location, Obstacle},
         change::Desired,
-        forecast::{
-            expect::{expect, without_assumed_id},
-            first_facts,
-        },
+        expect::{expect, without_assumed_id},
+        forecast::first_facts,
         phases::{
             guards::detect_split_brain::before_full_restart,
             members::remove_members::growth,

@@ -7,6 +7,7 @@ pub(crate) mod files;
 pub(crate) mod gateway;
 pub(crate) mod install;
 pub(crate) mod layout;
+pub(crate) mod notes;
 pub(crate) mod proxy;
 pub(crate) mod restoration;
 pub(crate) mod revocation;

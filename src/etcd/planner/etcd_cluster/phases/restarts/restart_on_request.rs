@@ -33,9 +33,9 @@ mod tests {
 
     use crate::{
         etcd_cluster::{
-            apply::notes::{Note, Notes},
             change::Desired,
             fixture::{desired, host_mut, key, lose, observed, planned},
+            render::notes::{Note, Notes},
         },
         lifecycle::on_hosts::OnHosts as _,
     };

@@ -8,7 +8,7 @@ use semver::Version;
 use crate::{
     etcd_cluster::{
         change::Desired,
-        forecast::expect::expect,
+        expect::expect,
         lint::check_safety,
         phases::{
             members::join_members::remove_learner,

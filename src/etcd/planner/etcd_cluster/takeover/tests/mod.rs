@@ -8,7 +8,6 @@ use model::Diagnostics;
 
 use crate::{
     etcd_cluster::{
-        apply::notes::{Note, Notes},
         blocker::Blocker,
         change::Desired,
         findings::drift::drift,
@@ -18,7 +17,10 @@ use crate::{
         },
         names,
         phases::transitions::migrate_certificates::stages_to_issuer,
-        render::install::kept_copies,
+        render::{
+            install::kept_copies,
+            notes::{Note, Notes},
+        },
         spec::{adoption::Adoption, trust::Trust},
         state::{cluster::ClusterState, inputs::origin::Origin, status::status},
         takeover::{check::check, check_change, expiring_certificates, options_of, refuse},

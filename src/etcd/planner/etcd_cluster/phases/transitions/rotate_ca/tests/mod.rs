@@ -8,10 +8,7 @@ use super::*;
 use crate::{
     consent::Consent,
     etcd_cluster::{
-        apply::{
-            notes::{Note, Notes},
-            rollout::Rollout,
-        },
+        apply::rollout::Rollout,
         fixture::{
             bare, desired, edit, forecast, host_mut, id, key, lines, lose, observed, rewrite,
             run_check, silence,
@@ -19,6 +16,7 @@ use crate::{
         lint::lint,
         phases::plan::{plan, plan_without_ca},
         preflight::changes::ca_rotation::{check_roots, has_unfinished_rotation, warn},
+        render::notes::{Note, Notes},
         spec::trust::Trust,
         state::cluster::ClusterState,
         step::Step,

@@ -8,7 +8,6 @@ use formats::{
 use super::Expected;
 use crate::{
     etcd_cluster::{
-        apply::notes::Note,
         names,
         render::{
             certificate::{CERTIFICATE_MODE, KEY_MODE, subject},
@@ -18,9 +17,12 @@ use crate::{
                 remove_borrowed_client, skip_old_member_data_dir, to_start, written,
             },
             layout::{Part, TIMERS, idle_timers, layout, units, user},
+            notes::Note,
             revocation::revocation_list,
             running::running_config,
-            token_key::{self, TokenKeyAction, token_key_action},
+            token_key::{
+                TokenKeyAction, token_key_action, {self},
+            },
         },
         spec::trust::roots_path,
         state::{inputs::origin::Origin, revocation::required},

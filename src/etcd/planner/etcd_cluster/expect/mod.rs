@@ -18,12 +18,12 @@ use formats::etcd::alarm::Alarm;
 pub(crate) use self::etcd::{without_assumed_id, without_member_id};
 use crate::{
     etcd_cluster::{
-        apply::notes::{Note, Notes},
         change::Desired,
         names,
         render::{
             files::InitialState,
             install::{before_promotion, tmpfiles_rule, written, written_without_restart},
+            notes::{Note, Notes},
             proxy::written_with_proxy,
             running::running_config,
         },
