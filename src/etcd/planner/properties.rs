@@ -9,11 +9,13 @@ use property::{Generator, check, check_mutations};
 
 use crate::{
     config::{address, duration},
-    etcd_cluster::options_of,
+    etcd_cluster::takeover::options_of,
     observation::facts::Process,
     options::found::canonical,
     release::{
-        checksums::{self, Archives},
+        checksums::{
+            Archives, {self},
+        },
         version,
     },
 };

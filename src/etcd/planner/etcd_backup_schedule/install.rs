@@ -14,7 +14,7 @@ use crate::{
         Compression, DIRECTORIES, Encryption, Job, Member, Retention, SNAPSHOT_NAME, Tiers,
         delta::progress_file, job_file, record_file, secrets_file,
     },
-    etcd_cluster::{names::HOME, server_name},
+    etcd_cluster::{names::HOME, spec::server_name},
     host::{
         item::Item,
         layout::{Entry, Layout, Query, Rule},

@@ -11,13 +11,15 @@ use super::{
     step::{Manifest, Step},
 };
 use crate::{
-    etcd_cluster::{CERTIFICATE_MODE, split_sans},
+    etcd_cluster::render::{CERTIFICATE_MODE, split_sans},
     host::{
         layout::Cause,
         managed::Managed,
         rendered_file::{sha256, unit_path},
     },
-    lifecycle::finding::{self, Finding},
+    lifecycle::finding::{
+        Finding, {self},
+    },
     name::NodeKey,
     observation::facts::{CertificateFact, FileFact, HostFacts, UnitFact},
     pki::renewal::{has_other_lifetime, is_late},

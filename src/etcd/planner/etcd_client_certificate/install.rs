@@ -2,7 +2,10 @@
 
 use super::{config::DIRECTORY, desired::Desired};
 use crate::{
-    etcd_cluster::{Subject, names, split_sans},
+    etcd_cluster::{
+        names,
+        render::{Subject, split_sans},
+    },
     host::{
         item::Item,
         layout::{Entry, Layout, Query, Rule},

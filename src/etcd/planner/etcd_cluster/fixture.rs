@@ -17,7 +17,7 @@ use crate::{
     config::common::Common,
     consent::Consent,
     etcd_cluster::{
-        Run,
+        apply::Run,
         change::Desired,
         forecast::{first_facts, stages::UpdateForecast},
         lint::lint,

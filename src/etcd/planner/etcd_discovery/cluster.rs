@@ -7,7 +7,10 @@ use formats::endpoint::Endpoint;
 use super::{member::UnmanagedMember, tool::Tool};
 use crate::{
     config::{address, common::Common, node::NodeConfig},
-    etcd_cluster::{Config, other_route, peer_url},
+    etcd_cluster::{
+        Config,
+        takeover::{other_route, peer_url},
+    },
     host::debian_package,
     name::{Name, NodeKey},
     observation::facts::{EtcdFact, MemberFact},

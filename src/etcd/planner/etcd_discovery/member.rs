@@ -7,7 +7,7 @@ use formats::endpoint::{Endpoint, has_scheme};
 use super::tool::Tool;
 use crate::{
     config::{address, shell},
-    etcd_cluster::{Credentials, access_refusal, other_route, read_options},
+    etcd_cluster::takeover::{Credentials, access_refusal, other_route, read_options},
     observation::facts::{EtcdFact, HostFacts, Process},
 };
 

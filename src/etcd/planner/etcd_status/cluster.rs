@@ -2,16 +2,19 @@
 
 use std::collections::BTreeSet;
 
+use formats::etcd::quorum::Quorum;
 use serde::Serialize;
 
 use super::{
     dependent::{Backup, Dependent},
     timestamp::Timestamp,
 };
-use formats::etcd::quorum::Quorum;
-
 use crate::{
-    etcd_cluster::{ClusterState, Desired, Role, Trust, kept_stem, names, raised},
+    etcd_cluster::{
+        ClusterState, Desired, Role, names,
+        spec::{Trust, kept_stem},
+        state::raised,
+    },
     lifecycle::problems::diagnose_with_errors,
     name::NodeKey,
     observation::{

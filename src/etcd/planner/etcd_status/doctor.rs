@@ -12,9 +12,10 @@ use crate::{
     backup::BucketCopy,
     config::{address::host_port, shell::quote},
     etcd_cluster::{
-        ClusterState, Desired, blocked_ports,
+        ClusterState, Desired,
         copies::{Advice, Instruction, are_needed, recover_command},
         names,
+        state::blocked_ports,
     },
     name::NodeKey,
     observation::{facts::HostFacts, observed::Observed},

@@ -294,8 +294,9 @@ mod tests {
     use super::*;
     use crate::{
         etcd_cluster::{
-            Config, Desired, Restore,
+            Config, Desired,
             fixture::{desired, key, observed},
+            spec::Restore,
         },
         observation::facts::{Fact, HostFacts},
     };

@@ -1,6 +1,6 @@
 //! Splits keys into transactions that etcd accepts, and those into calls to the helper.
 
-use crate::etcd_cluster::RequestLimits;
+use crate::etcd_cluster::spec::RequestLimits;
 
 /// The most that a comparison and a put add to their keys and value, in etcd's encoding.
 const OPERATION_BYTES: u64 = 40;

@@ -7,7 +7,11 @@ use formats::etcd::key::{PAGE_BYTES, growth_bytes};
 use super::{Difference, Refusal, batches::max_batch_bytes};
 use crate::{
     backup::Relation,
-    etcd_cluster::{ClusterState, Desired, RequestLimits, relation, split_brain},
+    etcd_cluster::{
+        ClusterState, Desired,
+        spec::RequestLimits,
+        state::{relation, split_brain},
+    },
     lifecycle::state_age::StateAge,
     name::NodeKey,
     observation::{facts::Fact, observed::Observed},

@@ -1,7 +1,7 @@
 //! Compares the keys of a backup with those of the cluster.
 
 use super::batches::{max_put_bytes, put_bytes};
-use crate::{digest::sha256, etcd_cluster::RequestLimits, key::Stored};
+use crate::{digest::sha256, etcd_cluster::spec::RequestLimits, key::Stored};
 
 /// A key as the cluster has it now.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,8 +6,8 @@ use super::*;
 use crate::{
     digest::sha256,
     etcd_cluster::{
-        RequestLimits,
         fixture::{desired, etcd_mut, host_mut, key, lose, observed, without_quorum},
+        spec::RequestLimits,
     },
     key::Stored,
     observation::generation::{Digests, Generation},

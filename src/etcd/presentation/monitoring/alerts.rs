@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use planner::{
-    etcd_cluster::NEARLY_FULL_PERCENT,
+    etcd_cluster::state::NEARLY_FULL_PERCENT,
     etcd_status::SLOW_FSYNC_MS,
     host::disk_space::{LOW_SPACE_BYTES, LOW_SPACE_PERCENT},
 };
@@ -363,7 +363,9 @@ pub fn alerts() -> String {
 mod tests {
     use std::collections::BTreeSet;
 
-    use planner::problem::{self, ProblemKind};
+    use planner::problem::{
+        ProblemKind, {self},
+    };
 
     #[test]
     fn the_rules_are_those_that_the_problems_name() {

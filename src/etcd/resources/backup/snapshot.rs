@@ -16,7 +16,7 @@ use planner::{
     },
     config::cluster_handle::ClusterHandle,
     etcd_backup_schedule::{Cluster, once},
-    etcd_cluster::server_name,
+    etcd_cluster::spec::server_name,
     name::NodeKey,
 };
 use runtime::{diagnostics::HostError, progress::Progress};

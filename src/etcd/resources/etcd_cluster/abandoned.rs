@@ -7,7 +7,9 @@ use host::proto::Consumer;
 use model::{Diagnostics, Model as _, Path};
 use planner::{
     config::timeouts::Operation,
-    etcd_cluster::{self, ClusterState, Config, Desired, Observed, names},
+    etcd_cluster::{
+        ClusterState, Config, Desired, Observed, names, {self},
+    },
     lifecycle::creation::is_in_progress,
 };
 use runtime::diagnostics::HostError;
@@ -111,7 +113,7 @@ pub(crate) async fn has_left(context: &Arc<Context>, consumer: &Consumer) -> boo
     };
     let limit = state.common.timeouts.limit(Operation::Read);
     let (facts, _) = observe::all(&target.hosts, &target.desired, limit).await;
-    etcd_cluster::has_left(&ClusterState::new(&target.desired, &Observed::of(facts)))
+    etcd_cluster::phases::has_left(&ClusterState::new(&target.desired, &Observed::of(facts)))
 }
 
 /// Removes an unfinished cluster that never reached quorum from its hosts. Returns `None` if
@@ -159,5 +161,5 @@ async fn observe_if_abandoned(
     let limit = state.common.timeouts.limit(Operation::Read);
     let (facts, _) = observe::all(hosts, desired, limit).await;
     let observed = Observed::of(facts);
-    etcd_cluster::is_abandoned(desired, &observed).then_some(observed)
+    etcd_cluster::apply::is_abandoned(desired, &observed).then_some(observed)
 }

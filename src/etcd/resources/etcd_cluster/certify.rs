@@ -9,7 +9,10 @@ use host::{
 };
 use model::{Diagnostics, Path};
 use planner::{
-    etcd_cluster::{Desired, KEY_MODE, Role, admitted, names, subject},
+    etcd_cluster::{
+        Desired, Role, names,
+        render::{KEY_MODE, admitted, subject},
+    },
     name::NodeKey,
 };
 use runtime::diagnostics::sentence;

@@ -5,7 +5,10 @@ use model::{Attr, AttributeName, Diagnostics, Path, field::Field as _};
 use planner::{
     backup::{Destination, FINAL_NAME, FinalSnapshot, Keys, instant},
     config::timeouts::Operation,
-    etcd_cluster::{Config, Desired, earlier_final_snapshot, needs_new_final_snapshot},
+    etcd_cluster::{
+        Config, Desired,
+        apply::{earlier_final_snapshot, needs_new_final_snapshot},
+    },
     lifecycle::on_hosts::OnHosts as _,
     observation::observed::Observed,
 };
@@ -15,7 +18,9 @@ use super::observe;
 use crate::{
     backup::{
         kms, local_directory,
-        snapshot::{self, Store},
+        snapshot::{
+            Store, {self},
+        },
     },
     clock::now_ms,
     config::cluster_handle,

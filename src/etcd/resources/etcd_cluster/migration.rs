@@ -6,10 +6,12 @@ use std::{sync::Arc, time::Duration};
 use model::{Diagnostics, Path};
 use planner::{
     config::{cluster_handle::ClusterHandle, timeouts::Operation},
-    etcd_cluster::{Config, Desired, Observed, Plan, View, plan},
+    etcd_cluster::{Config, Desired, Observed, Plan, View, phases::plan},
     lifecycle::{check::CheckStage, on_hosts::OnHostsExt as _},
 };
-use runtime::diagnostics::{self, ToDiagnostic};
+use runtime::diagnostics::{
+    ToDiagnostic, {self},
+};
 
 use super::{observe, work};
 use crate::{

@@ -27,8 +27,10 @@ use model::{Attr, Diagnostics};
 pub(crate) use observe::{member as member_query, old_member_requests, store_old_members};
 use planner::{
     etcd_cluster::{
-        Answers, Config, Desired, View, backup_to_restore, copies::has_unmanaged_data, incarnation,
-        unsaved_recovery,
+        Answers, Config, Desired, View,
+        copies::has_unmanaged_data,
+        render::backup_to_restore,
+        state::{incarnation, unsaved_recovery},
     },
     lifecycle::check::CheckStage,
     name::NodeKey,
@@ -46,7 +48,9 @@ use crate::{
         deletion::is_protected, leave_command, remove_from_hosts,
     },
     remote::{
-        copies::{self, Buckets},
+        copies::{
+            Buckets, {self},
+        },
         facts::Facts,
         hosts::Hosts,
     },

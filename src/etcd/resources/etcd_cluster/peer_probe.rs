@@ -6,14 +6,19 @@ use std::{net::SocketAddr, time::Duration};
 use futures::future::join_all;
 use host::proto::ObserveRequest;
 use planner::{
-    etcd_cluster::{Desired, former_peer_ports, peer_ports},
+    etcd_cluster::{
+        Desired,
+        state::{former_peer_ports, peer_ports},
+    },
     name::NodeKey,
     observation::facts::{Dial, Fact},
 };
 use tokio::time::timeout;
 
 use crate::remote::{
-    facts::{self, Facts},
+    facts::{
+        Facts, {self},
+    },
     hosts::Hosts,
 };
 

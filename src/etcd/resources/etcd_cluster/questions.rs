@@ -8,8 +8,9 @@ use model::{Diagnostic, Diagnostics};
 use planner::{
     etcd_cluster as cluster,
     etcd_cluster::{
-        Answers, ClusterState, Config, Desired, Observed, Question, Registered, View, leftovers,
-        names, questions,
+        Answers, ClusterState, Config, Desired, Observed, Question, View, names,
+        preflight::{Registered, leftovers},
+        questions,
     },
     lifecycle::{check::CheckStage, on_hosts::OnHostsExt as _, unchecked},
     name::NodeKey,
@@ -20,11 +21,15 @@ use semver::Version;
 
 use super::{EtcdCluster, abandoned, certify, observe, peer_probe};
 use crate::{
-    download::{self, Project, Release},
+    download::{
+        Project, Release, {self},
+    },
     on_hosts::{Target, check_joining, observe::probe},
     pki::authorities,
     remote::{
-        copies::{self, Buckets},
+        copies::{
+            Buckets, {self},
+        },
         facts::{Facts, architectures, from_response},
     },
 };
@@ -186,7 +191,8 @@ async fn check_releases_available(
     let desired = &target.desired;
     let context = target.hosts.context();
     let observed = architectures(facts);
-    let path = cluster::version_path(&ClusterState::new(desired, &Observed::of(facts.clone())));
+    let path =
+        cluster::phases::version_path(&ClusterState::new(desired, &Observed::of(facts.clone())));
     let path = path.unwrap_or_else(|_| vec![desired.version.clone()]);
     // An unhealthy cluster is first repaired on its current version.
     let is_needed = |version: &Version| {

@@ -2,7 +2,7 @@
 
 use host::proto::RenewEndpointUse;
 use model::Diagnostics;
-use planner::etcd_cluster::{Config, Desired, Observed, Registration};
+use planner::etcd_cluster::{Config, Desired, Observed, preflight::Registration};
 use tf_plugin::provider::Change;
 
 use super::{EtcdCluster, certify};

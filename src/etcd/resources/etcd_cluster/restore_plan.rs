@@ -5,9 +5,12 @@ use model::{Diagnostic, Diagnostics};
 use planner::{
     backup::{RestoreConfig, access::Rules},
     etcd_cluster::{
-        ClusterState, Config, DiskSource, RestoredAccess, View, backup_in_progress,
-        describe_effects, is_restore_pending, lineage, next_incarnation, plan_disk_restore,
-        scope_of,
+        ClusterState, Config, View,
+        phases::is_restore_pending,
+        preflight::{RestoredAccess, plan_disk_restore, scope_of},
+        render::{backup_in_progress, describe_effects},
+        spec::DiskSource,
+        state::{lineage, next_incarnation},
     },
     lifecycle::check::CheckStage,
     observation::facts::Authentication,
@@ -19,7 +22,11 @@ use runtime::diagnostics::ToDiagnostic as _;
 use super::restored;
 use crate::{
     remote::hosts::Hosts,
-    restore::{self, Backup, Subject, point_in_time::is_moving},
+    restore::{
+        Backup, Subject,
+        point_in_time::is_moving,
+        {self},
+    },
 };
 
 pub(super) async fn query(

@@ -6,7 +6,7 @@ use planner::{
         cluster_handle::{CertificateFiles, ClusterHandle, MemberHandle},
         node::Node,
     },
-    etcd_cluster::{Config, Desired, Role, admitted, names},
+    etcd_cluster::{Config, Desired, Role, names, render::admitted},
     name::NodeKey,
 };
 

@@ -6,8 +6,10 @@ use futures::future::join_all;
 use host::proto::{CertificateQuery, ObserveRequest};
 use planner::{
     etcd_cluster::{
-        ClusterState, Credentials, Desired, Observed, Origin, Pair, Trust, View,
-        original_certificates,
+        ClusterState, Desired, Observed, View,
+        spec::Trust,
+        state::{Origin, Pair},
+        takeover::{Credentials, original_certificates},
     },
     lifecycle::check::CheckStage,
     name::NodeKey,

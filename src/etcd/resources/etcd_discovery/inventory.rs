@@ -9,7 +9,7 @@ use host::{
 };
 use planner::{
     config::node::NodeConfig,
-    etcd_cluster::Manifest,
+    etcd_cluster::state::Manifest,
     etcd_discovery::{UnmanagedMember, clusters, undiscovered_hosts},
     etcd_status::Problem,
     host::debian_package::{PURGE_SCRIPT, SAFE_DATA_DIR},

@@ -12,7 +12,7 @@ use host::{
 use model::Diagnostics;
 use planner::{
     etcd_backup_schedule::Cluster,
-    etcd_cluster::server_name,
+    etcd_cluster::spec::server_name,
     etcd_rbac::{Access, Config, Keys, Permission, Rules, Step, check_member},
     name::NodeKey,
 };

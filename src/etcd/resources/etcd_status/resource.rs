@@ -154,8 +154,8 @@ impl Resource {
 /// Adds connectivity to the peers and the CA, the log of a failed unit, and disk latency.
 fn diagnosis_request(desired: &etcd_cluster::Desired, key: &NodeKey) -> ObserveRequest {
     let mut request = EtcdCluster::request(desired, key, CheckStage::Read);
-    request.dials = etcd_cluster::peer_ports(desired, key);
-    request.dials.extend(etcd_cluster::client_ports(desired, key));
+    request.dials = etcd_cluster::state::peer_ports(desired, key);
+    request.dials.extend(etcd_cluster::state::client_ports(desired, key));
     request.dials.extend(desired.issuer.addresses());
     request.firewall_address = desired.nodes[key].address.to_string();
     request.issuers = vec![desired.issuer.file_path()];

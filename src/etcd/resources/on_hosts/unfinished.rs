@@ -12,7 +12,7 @@
 use model::{Diagnostics, Mode, Model};
 use planner::{
     config::nodes::Nodes,
-    etcd_cluster::{Config, Manifest},
+    etcd_cluster::{Config, state::Manifest},
     lifecycle::{creation, on_hosts::OnHosts},
     observation::{
         facts::{Fact, JournalFact},
@@ -25,7 +25,9 @@ use super::{
     ResourceType,
     attributes::Hosted,
     import,
-    read::{self, Journal},
+    read::{
+        Journal, {self},
+    },
 };
 use crate::{
     context::{Setup, known_archives},

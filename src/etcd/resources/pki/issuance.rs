@@ -12,7 +12,7 @@ use host::{
     rpc,
 };
 use planner::{
-    etcd_cluster::{CERTIFICATE_MODE, Subject},
+    etcd_cluster::render::{CERTIFICATE_MODE, Subject},
     name::{Name, NodeKey},
     observation::holdings::{Holding, Identity},
     pki::issuer::Issuer,
@@ -20,7 +20,9 @@ use planner::{
 use runtime::{diagnostics::HostError, executor::Ensure, session::new_id};
 
 use crate::{
-    pki::external::{self, Provisioner},
+    pki::external::{
+        Provisioner, {self},
+    },
     remote::{hosts::Hosts, requests::ensured},
     x509::root_certificate,
 };

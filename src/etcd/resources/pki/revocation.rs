@@ -13,7 +13,7 @@ use model::{Attr, Diagnostic, Diagnostics};
 use planner::{
     config::cluster_handle::ClusterHandle,
     etcd_backup_schedule::Cluster,
-    etcd_cluster::{delivery, names},
+    etcd_cluster::{names, state::delivery},
     host::item::Item,
     name::{Name, NodeKey},
     pki::revocation::{Delivery, check_deliveries, is_enabled},

@@ -2,11 +2,13 @@
 
 use host::proto::{EtcdQuery, FileQuery, ObserveRequest, ObserveResponse};
 use planner::{
-    etcd_cluster::{Credentials, Pair},
+    etcd_cluster::{state::Pair, takeover::Credentials},
     observation::facts::EtcdFact,
 };
 
-use super::facts::{self, link_destination};
+use super::facts::{
+    link_destination, {self},
+};
 
 /// Queries a member from its own host. Returns the first certificate that it accepts, with the
 /// answer. If it accepts none, the answer is the one to the preferred files.

@@ -4,14 +4,18 @@ use std::collections::BTreeSet;
 
 use futures::{
     StreamExt as _, TryStreamExt as _,
-    stream::{self, FuturesOrdered},
+    stream::{
+        FuturesOrdered, {self},
+    },
 };
 use model::Diagnostics;
-use planner::backup::{
-    Catalogue, Choice, RestoreConfig,
-    delta::{Entry, RecoveryTarget},
+use planner::{
+    backup::{
+        Catalogue, Choice, RestoreConfig,
+        delta::{Entry, RecoveryTarget},
+    },
+    etcd_cluster::spec::DiskSource,
 };
-use planner::etcd_cluster::DiskSource;
 use store::Bucket;
 use tokio::io::AsyncReadExt as _;
 

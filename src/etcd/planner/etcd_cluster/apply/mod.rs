@@ -9,3 +9,17 @@ pub(crate) mod restore;
 pub(crate) mod rollout;
 pub(crate) mod route;
 pub(crate) mod run;
+
+pub use self::{
+    creation::{is_abandoned, may_hold_data},
+    failed_start::{discard_data, start_hints},
+    final_snapshot::{earlier_final_snapshot, needs_new_final_snapshot},
+    records::updated_records,
+    restore::{
+        NodeRestore, Previous, directories_with_rules, diverged_members, kept_rules_in_use,
+        nodes_to_back_up, restored_rules,
+    },
+    rollout::Rollout,
+    route::{Handover, Route},
+    run::{Run, awaits_rejoin, transient_fault},
+};

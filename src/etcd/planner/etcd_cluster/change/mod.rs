@@ -14,19 +14,17 @@ use std::{
 use model::Diagnostics;
 use semver::Version;
 
+pub use self::{
+    ca_rotation::{Overlap, QuorumExceptions},
+    former::{Former, FormerPlace},
+    operation::Operation,
+};
 use crate::{
     backup::Lineage,
-    etcd_cluster::{
-        change::{
-            ca_rotation::{Overlap, QuorumExceptions},
-            former::{Former, FormerPlace},
-            operation::Operation,
-        },
-        spec::{
-            Spec,
-            config::Config,
-            trust::{Trust, roots_path},
-        },
+    etcd_cluster::spec::{
+        Spec,
+        config::Config,
+        trust::{Trust, roots_path},
     },
     name::NodeKey,
     pki::{issuer::Issuer, trusted_roots::Roots},

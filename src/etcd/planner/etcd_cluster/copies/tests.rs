@@ -8,11 +8,12 @@ use model::Diagnostics;
 use super::*;
 use crate::{
     etcd_cluster::{
-        Desired, DiskSource, Restore, Restored,
+        Desired,
         fixture::{
             desired, etcd_mut, host_mut, key, lose, lose_data, observed, stop, without_quorum,
         },
         preflight::{View, check},
+        spec::{DiskSource, Restore, Restored},
         state::lineage::recovering,
     },
     fixture::bare,

@@ -7,6 +7,7 @@ pub(crate) mod stages;
 
 use model::{Diagnostic, Severity};
 
+pub use self::audit::{Audit, Surprise};
 use crate::{
     etcd_cluster::{
         blocker::{Blocker, sentences},

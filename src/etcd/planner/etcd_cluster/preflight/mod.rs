@@ -17,6 +17,15 @@ use self::{
     hosts::{drained, older_copy, quorum_returned, superseded},
     new_cluster::{leftovers, unsupported},
 };
+pub use self::{
+    access::{password_only::check_snapshot, restored_access::RestoredAccess},
+    backup::{check_backup, scope as scope_of, too_large, too_new},
+    hosts::registration::{Registered, Registration},
+    new_cluster::{
+        disk_restore::plan_disk_restore,
+        leftovers::{Leftover, Reach, leftovers},
+    },
+};
 use crate::{
     etcd_cluster::{change::Desired, state::cluster::ClusterState, takeover},
     lifecycle::{
@@ -165,7 +174,7 @@ mod tests {
     #[test]
     fn registered_name_fails_only_the_apply_while_no_host_is_observed() {
         let unreachable = |view: &mut View| {
-            view.answers.registered = Some(hosts::registration::Registered {
+            view.answers.registered = Some(Registered {
                 unreachable: Vec::new(),
                 id: "unfinished".to_owned(),
                 host: "10.0.1.10".to_owned(),

@@ -13,3 +13,28 @@ pub(crate) mod restoration;
 pub(crate) mod revocation;
 pub(crate) mod running;
 pub(crate) mod token_key;
+
+pub(crate) use self::certificate::split_sans;
+pub use self::{
+    certificate::{CERTIFICATE_MODE, KEY_MODE, Subject, admitted, subject},
+    compaction::units as compaction_units,
+    defragmentation::units as defragmentation_units,
+    files::{InitialState, files, files_to_join, fingerprint},
+    gateway::GatewayFiles,
+    install::{
+        before_promotion, before_takeover, data, kept_copies, next_disks, ownership_transfer,
+        prepared, queries, remove_borrowed_client, skip_old_member_data_dir, tmpfiles_rule,
+        to_start, written, written_without_restart,
+    },
+    layout::{idle_timers, units, user},
+    notes::{Note, Notes},
+    proxy::written_with_proxy,
+    restoration::{
+        Restoration, Shutdown, backup_in_progress, backup_to_restore, describe_effects,
+        first_start_configuration, kept_rules, max_lease_ttl_s, revision_bump, shutdown,
+        unstaged_snapshot,
+    },
+    revocation::{revocation_list, revocation_timer},
+    running::running_config,
+    token_key::{TokenKeyAction, token_key_action},
+};

@@ -23,22 +23,21 @@ use formats::etcd::identity::ClusterIdentity;
 use model::AttributeName;
 use semver::Version;
 
+pub use self::{
+    adoption::Adoption,
+    client_address::ClientAddress,
+    config::CredentialFiles,
+    directories::Directories,
+    disks::{Disks, Paths},
+    metrics::MetricsAddress,
+    migration::Migration,
+    request_limits::RequestLimits,
+    restore::{DiskSource, Restore, Restored},
+    trust::{Trust, roots as kept_roots, server_name, stem as kept_stem},
+};
 use crate::{
     config::{address, node::Node},
-    etcd_cluster::{
-        names,
-        spec::{
-            adoption::Adoption,
-            client_address::ClientAddress,
-            config::Config,
-            directories::Directories,
-            disks::{Disks, Paths},
-            metrics::MetricsAddress,
-            migration::Migration,
-            restore::Restore,
-            trust::Trust,
-        },
-    },
+    etcd_cluster::{names, spec::config::Config},
     host::rendered_file::sha256,
     name::{Name, NodeKey},
     options::Options,

@@ -115,8 +115,9 @@ pub fn lineage(desired: &Desired, observed: &Observed) -> Lineage {
 mod tests {
     use super::*;
     use crate::etcd_cluster::{
-        Note, Notes, Restored,
         fixture::{desired, key, observed},
+        render::{Note, Notes},
+        spec::Restored,
     };
 
     #[test]

@@ -4,10 +4,10 @@ use formats::unit_state::ActiveState;
 use super::*;
 use crate::{
     etcd_cluster::{
-        Trust,
         fixture::{
             desired, etcd_mut, host_mut, lose, lose_data, observed, planned, stop, unit_mut,
         },
+        spec::Trust,
     },
     etcd_status::fixture::schedule,
     observation::facts::{Dial, Firewall},

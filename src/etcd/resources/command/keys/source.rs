@@ -3,7 +3,9 @@
 use planner::{
     backup::{
         Encryption, RestoreConfig,
-        delta::Unavailable::{self, Abandoned, Ambiguous, LaterIncarnation, NoWindow, Outside},
+        delta::Unavailable::{
+            Abandoned, Ambiguous, LaterIncarnation, NoWindow, Outside, {self},
+        },
     },
     etcd_backup_schedule, etcd_cluster,
     name::Name,
@@ -13,11 +15,17 @@ use planner::{
 use crate::{
     command::{
         arguments::{ScheduleArguments, SourceArguments},
-        backups::read::{self, Failure},
-        status::{self, scope},
+        backups::read::{
+            Failure, {self},
+        },
+        status::{
+            scope, {self},
+        },
     },
     etcd_status::{Desired, Resource},
-    restore::{self, Subject},
+    restore::{
+        Subject, {self},
+    },
 };
 
 pub(super) struct Source {
@@ -66,7 +74,7 @@ impl Source {
     }
 
     pub(super) fn subject(&self) -> Subject<'_> {
-        let lineage = etcd_cluster::lineage(&self.desired, &Observed::default());
+        let lineage = etcd_cluster::state::lineage(&self.desired, &Observed::default());
         Subject { name: &self.desired.name, lineage }
     }
 

@@ -6,7 +6,7 @@ mod snapshot;
 
 use std::sync::Arc;
 
-use planner::etcd_cluster::Operation;
+use planner::etcd_cluster::change::Operation;
 use tf_plugin::provider::Action;
 
 use crate::context::Shared;

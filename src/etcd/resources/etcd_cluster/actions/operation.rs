@@ -5,15 +5,19 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use model::{Attr, Block, Diagnostic, Diagnostics, Model, Path, Schema, Value, field::Field as _};
 use planner::{
-    config::timeouts::{self, Operation as Timeout},
-    etcd_cluster::{Config, Desired, Observed, Operation, View},
+    config::timeouts::{
+        Operation as Timeout, {self},
+    },
+    etcd_cluster::{Config, Desired, Observed, View, change::Operation},
     lifecycle::{
         check::CheckStage,
         on_hosts::{Forecast, OnHosts as _, OnHostsExt as _},
     },
 };
 use runtime::{
-    diagnostics::{self, ToDiagnostic},
+    diagnostics::{
+        ToDiagnostic, {self},
+    },
     setup::ready,
 };
 use tf_plugin::provider::{Action, Progress};

@@ -9,11 +9,18 @@ use host::proto::{
     CertificateQuery, EtcdQuery, FileQuery, ListenerQuery, ObserveRequest, ReadRbacRequest,
     RecordedCalls,
 };
+pub(super) use old_members::{add_old_members, old_member};
+pub(crate) use old_members::{old_member_requests, store_old_members};
 use planner::{
     etcd_cluster::{
-        ClusterState, Departure, Desired, Observed, Reach, Role, Trust, added, admitted,
-        compaction_units, copies::are_needed, defragmentation_units, election_wait, kept_stem,
-        names, other_trusted_roots, peer_ports, queries, revocation_timer, without_data,
+        ClusterState, Desired, Observed, Role,
+        copies::are_needed,
+        names,
+        phases::without_data,
+        preflight::Reach,
+        render::{admitted, compaction_units, defragmentation_units, queries, revocation_timer},
+        spec::{Trust, kept_stem},
+        state::{Departure, added, election_wait, other_trusted_roots, peer_ports},
     },
     host::disk_space,
     name::NodeKey,
@@ -22,11 +29,10 @@ use planner::{
 use runtime::diagnostics::HostError;
 use tokio::time::{Instant, sleep};
 
-pub(super) use old_members::{add_old_members, old_member};
-pub(crate) use old_members::{old_member_requests, store_old_members};
-
 use crate::remote::{
-    copies::{self, Buckets},
+    copies::{
+        Buckets, {self},
+    },
     facts::{Facts, from_response, with_records},
     hosts::{Hosts, observe_hosts},
     requests::file_queries,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use host::proto::{EtcdQuery, ObserveRequest, ObserveResponse};
 use planner::{
-    etcd_cluster::{ClusterState, Desired, Observed, Role, may_have_old_members},
+    etcd_cluster::{ClusterState, Desired, Observed, Role, state::may_have_old_members},
     name::NodeKey,
     observation::facts::{EtcdFact, Fact},
 };

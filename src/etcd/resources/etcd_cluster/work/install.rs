@@ -5,7 +5,11 @@ use std::{convert::Infallible, time::Duration};
 use futures::future::join_all;
 use host::proto::{control_unit_request::Verb, failure::Kind};
 use planner::{
-    etcd_cluster::{self as cluster, Desired, InitialState, Note},
+    etcd_cluster::{
+        Desired,
+        render::{InitialState, Note},
+        {self as cluster},
+    },
     name::NodeKey,
 };
 use runtime::{diagnostics::HostError, executor::Ensure};
@@ -20,15 +24,15 @@ impl ClusterWork<'_> {
     pub(super) async fn prepare(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let root = self.root.get_or_try_init(|| self.find_root()).await?;
         let desired = &*self.current_configuration(key);
-        let mut items = cluster::prepared(desired, key, root);
-        cluster::skip_old_member_data_dir(
+        let mut items = cluster::render::prepared(desired, key, root);
+        cluster::render::skip_old_member_data_dir(
             desired,
             &lock_ignoring_poison(&self.last_observed),
             key,
             &mut items,
         );
-        items.extend(cluster::revocation_list(&self.state(), key));
-        items.extend(cluster::next_disks(&self.state(), key));
+        items.extend(cluster::render::revocation_list(&self.state(), key));
+        items.extend(cluster::render::next_disks(&self.state(), key));
         let mut request = self.request(items);
         request.claims_ports = true;
         request.ports = desired.ports().into_iter().map(u32::from).collect();
@@ -38,7 +42,7 @@ impl ClusterWork<'_> {
     }
 
     pub(super) async fn install_tmpfiles_rule(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        let request = self.request(cluster::tmpfiles_rule(self.desired, key));
+        let request = self.request(cluster::render::tmpfiles_rule(self.desired, key));
         self.write_with_note(key, Note::Nothing, request).await?;
         Ok(Ensure::Added)
     }
@@ -122,17 +126,17 @@ impl ClusterWork<'_> {
 
     /// The configuration that a node's host should have at this point of the change.
     pub(super) fn current_configuration(&self, key: &NodeKey) -> std::borrow::Cow<'_, Desired> {
-        cluster::running_config(&self.state(), key)
+        cluster::render::running_config(&self.state(), key)
     }
 
     /// Stops a member and transfers its data, keys and unit to the configured user. If interrupted,
     /// the next apply finds a stopped member and reinstalls all of it.
     pub(super) async fn change_user(&self, key: &NodeKey) -> Result<(), HostError> {
         // Do this while the member still runs, so that a failure causes no outage.
-        self.ensure(key, vec![cluster::user(self.desired)]).await?;
+        self.ensure(key, vec![cluster::render::user(self.desired)]).await?;
         self.control_member(key, Verb::Stop).await?;
         let located = lock_ignoring_poison(&self.last_observed).located(self.desired, key);
-        self.ensure(key, cluster::ownership_transfer(&located, key)).await?;
+        self.ensure(key, cluster::render::ownership_transfer(&located, key)).await?;
         Ok(())
     }
 
@@ -149,8 +153,8 @@ impl ClusterWork<'_> {
             }
             other => drop(other?),
         }
-        let mut items = vec![cluster::user(self.desired)];
-        items.extend(cluster::ownership_transfer(self.desired, key));
+        let mut items = vec![cluster::render::user(self.desired)];
+        items.extend(cluster::render::ownership_transfer(self.desired, key));
         self.write_with_note(key, Note::Relocated, self.request(items)).await
     }
 
@@ -161,7 +165,7 @@ impl ClusterWork<'_> {
         phase: InitialState,
         note: Note,
     ) -> Result<Ensure, HostError> {
-        let items = cluster::written(&self.current_configuration(key), key, phase);
+        let items = cluster::render::written(&self.current_configuration(key), key, phase);
         self.write_with_note(key, note, self.request(items)).await
     }
 
@@ -172,17 +176,18 @@ impl ClusterWork<'_> {
         phase: InitialState,
         note: Note,
     ) -> Result<Ensure, HostError> {
-        let items = cluster::written_without_restart(&self.state(), key, phase);
+        let items = cluster::render::written_without_restart(&self.state(), key, phase);
         self.write_with_note(key, note, self.request(items)).await
     }
 
     pub(super) async fn enable(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        let desired =
-            cluster::units(self.desired, key).into_iter().map(|(unit, target)| match target {
+        let desired = cluster::render::units(self.desired, key).into_iter().map(
+            |(unit, target)| match target {
                 "timers.target" => (unit, &[Verb::Enable, Verb::Start][..]),
                 _ => (unit, &[Verb::Enable][..]),
-            });
-        let idle = cluster::idle_timers(self.desired)
+            },
+        );
+        let idle = cluster::render::idle_timers(self.desired)
             .into_iter()
             .map(|timer| (timer, &[Verb::Disable, Verb::Stop][..]));
         let all: Vec<_> = desired.chain(idle).collect();

@@ -14,7 +14,7 @@ use host::{
 };
 use planner::{
     etcd_cluster as cluster,
-    etcd_cluster::{ClusterState, Note, Observed, names},
+    etcd_cluster::{ClusterState, Observed, names, render::Note},
     lifecycle::on_hosts::OnHostsExt as _,
     name::NodeKey,
     observation::facts::Fact,
@@ -29,7 +29,9 @@ use crate::{
     etcd_cluster::observe,
     remote::{
         hosts::observe_hosts,
-        requests::{self, control, ensured},
+        requests::{
+            control, ensured, {self},
+        },
     },
 };
 
@@ -70,14 +72,14 @@ impl ClusterWork<'_> {
     /// Starts a member. A stopped member starts with the content of its files, so its manifest
     /// records that first.
     pub(super) async fn start(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        if cluster::downgrade_blocks_start(
+        if cluster::state::downgrade_blocks_start(
             self.desired,
             &lock_ignoring_poison(&self.last_observed),
             key,
         ) {
             self.maintain(&self.healthy_peer(key)?, Work::CancelDowngrade, "").await?;
         }
-        let items = cluster::to_start(&self.state(), key);
+        let items = cluster::render::to_start(&self.state(), key);
         self.write_with_note(key, Note::Started, self.request(items)).await?;
         let unit = names::unit(&self.desired.name, key);
         control(self.hosts, key, &self.owner(), &unit, Verb::Start, false).await
@@ -124,7 +126,7 @@ impl ClusterWork<'_> {
             }
         }
         for key in down {
-            if cluster::awaits_rejoin(&ClusterState::new(self.desired, &observed), key) {
+            if cluster::apply::awaits_rejoin(&ClusterState::new(self.desired, &observed), key) {
                 *lock_ignoring_poison(&self.waiting) = None;
                 return Ok(Ensure::NotNeeded);
             }
@@ -159,7 +161,7 @@ impl ClusterWork<'_> {
             verb: verb.into(),
             no_block: false,
             timeout_ms: START_TIMEOUT_MS,
-            limits_shutdown: cluster::limits_shutdown(
+            limits_shutdown: cluster::phases::limits_shutdown(
                 &lock_ignoring_poison(&self.last_observed),
                 key,
             ),
@@ -211,7 +213,7 @@ impl ClusterWork<'_> {
             return refusal.into();
         }
         // A member that started listening between two probes looks like a firewall, so probe again.
-        if !cluster::cut_off(&ClusterState::new(self.desired, &observed), &[key]).is_empty()
+        if !cluster::state::cut_off(&ClusterState::new(self.desired, &observed), &[key]).is_empty()
             && let Some(error) = self.blocked_port_error(&[key], &condition).await
         {
             *lock_ignoring_poison(&self.waiting) = None;
@@ -227,7 +229,7 @@ impl ClusterWork<'_> {
             reason => format!(". etcd logged:{}", host::indented(reason)),
         };
         let mut hints = vec![requests::journal(&unit, &self.hosts.target(key).host)];
-        hints.extend(cluster::start_hints(
+        hints.extend(cluster::apply::start_hints(
             &self.state(),
             lock_ignoring_poison(&self.notes).is_bootstrapped(),
         ));
@@ -245,11 +247,11 @@ impl ClusterWork<'_> {
     /// The error for `failure`, if peer connections to or from these nodes are blocked.
     async fn blocked_port_error(&self, keys: &[&NodeKey], failure: &str) -> Option<HostError> {
         let state = ClusterState::new(self.desired, &self.diagnose().await);
-        let cut_off = cluster::cut_off(&state, keys);
+        let cut_off = cluster::state::cut_off(&state, keys);
         (!cut_off.is_empty()).then(|| {
             HostError::refused(
                 format!("{}; {failure}", cut_off.join("; ")),
-                cluster::firewall_hint_for_peers(&state),
+                cluster::state::firewall_hint_for_peers(&state),
             )
         })
     }
@@ -259,7 +261,7 @@ impl ClusterWork<'_> {
         if !error.failed_with(Kind::UnitFailed) || self.healthy_peer(key).is_err() {
             return error;
         }
-        let Some(command) = cluster::discard_data(&self.state(), key) else { return error };
+        let Some(command) = cluster::apply::discard_data(&self.state(), key) else { return error };
         let host = &self.hosts.target(key).host;
         HostError::refused(
             error.line(),
@@ -302,8 +304,11 @@ impl ClusterWork<'_> {
 
     /// The node whose member receives membership changes.
     fn healthy_peer(&self, key: &NodeKey) -> Result<NodeKey, HostError> {
-        let via =
-            cluster::healthy_peer(self.desired, &lock_ignoring_poison(&self.last_observed), key);
+        let via = cluster::state::healthy_peer(
+            self.desired,
+            &lock_ignoring_poison(&self.last_observed),
+            key,
+        );
         Ok(via?.clone())
     }
 
@@ -340,7 +345,7 @@ impl ClusterWork<'_> {
         member_id: u64,
         peer_url: &str,
     ) -> Result<Ensure, HostError> {
-        let via = cluster::healthy_peer_or_self(
+        let via = cluster::state::healthy_peer_or_self(
             self.desired,
             &lock_ignoring_poison(&self.last_observed),
             key,
@@ -358,7 +363,7 @@ impl ClusterWork<'_> {
     /// Records on the hosts the peer URL that this step adds or removes. One host is enough.
     pub(super) async fn record_peer_url(&self, step: &cluster::Step) -> Result<(), HostError> {
         let is_new = |key: &NodeKey| self.job.view.joining.contains(key);
-        let notes = cluster::manifests_before_step(
+        let notes = cluster::state::manifests_before_step(
             step,
             self.desired,
             &lock_ignoring_poison(&self.last_observed),
@@ -405,7 +410,7 @@ impl ClusterWork<'_> {
             let condition = format!("{} has no data yet", self.desired.label(key));
             return Err(self.not_healthy_error(key, condition).await);
         }
-        self.ensure(key, cluster::before_promotion(self.desired, key)).await?;
+        self.ensure(key, cluster::render::before_promotion(self.desired, key)).await?;
         let request = MemberRequest { etcd, member_id, peer_urls: Vec::new() };
         let call = self.hosts.call(&via, "PromoteLearner", rpc!(promote_learner, request));
         let Err(error) = call.await else {

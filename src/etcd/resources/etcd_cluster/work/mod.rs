@@ -26,8 +26,11 @@ use futures::future::{BoxFuture, OptionFuture, join};
 use host::proto::{EnsureRequest, maintain_request::Work as Maintenance};
 use planner::{
     etcd_cluster::{
-        Audit, ClusterState, Desired, Handover, InitialState, Note, Notes, Observed, Plan, Removal,
-        Route, Run, Step, Surprise, may_hold_data, names, transient_fault,
+        ClusterState, Desired, Observed, Plan, Removal, Step,
+        apply::{Handover, Route, Run, may_hold_data, transient_fault},
+        forecast::{Audit, Surprise},
+        names,
+        render::{InitialState, Note, Notes},
     },
     host::item::Item,
     name::NodeKey,

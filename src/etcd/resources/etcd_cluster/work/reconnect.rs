@@ -3,7 +3,10 @@
 use futures::future::join_all;
 use host::proto::control_unit_request::Verb;
 use planner::{
-    etcd_cluster::{Note, names, written_with_proxy},
+    etcd_cluster::{
+        names,
+        render::{Note, written_with_proxy},
+    },
     name::NodeKey,
 };
 use runtime::{diagnostics::HostError, executor::Ensure};

@@ -6,7 +6,10 @@ use host::{
 };
 use model::Diagnostic;
 use planner::{
-    etcd_cluster::{Handover, Observed, Route},
+    etcd_cluster::{
+        Observed,
+        apply::{Handover, Route},
+    },
     name::NodeKey,
 };
 use runtime::{diagnostics::HostError, executor::Ensure};

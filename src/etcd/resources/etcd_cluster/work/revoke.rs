@@ -1,13 +1,15 @@
 //! Brings the revocation lists of running members up to date.
 
 use model::Path;
-use planner::{etcd_cluster::required_revocations, name::NodeKey};
+use planner::{etcd_cluster::state::required_revocations, name::NodeKey};
 use runtime::{diagnostics::sentence, executor::Ensure};
 
 use super::{ClusterWork, lock_ignoring_poison};
 use crate::{
     backup::access,
-    pki::revocation::{self, Recipient},
+    pki::revocation::{
+        Recipient, {self},
+    },
 };
 
 impl ClusterWork<'_> {

@@ -5,11 +5,15 @@ use std::collections::BTreeMap;
 use formats::mutex::lock_ignoring_poison;
 use futures::future::{join_all, try_join_all};
 use planner::etcd_cluster::{
-    Convergence, Failure, Halt, Observed, Rollout, Run, Task, updated_records,
+    Observed,
+    apply::{Rollout, Run, updated_records},
+    phases::{Convergence, Failure, Halt, Task},
 };
 use runtime::{
     diagnostics::{HostError, chain},
-    executor::{self, Limits},
+    executor::{
+        Limits, {self},
+    },
 };
 use semver::Version;
 use tf_plugin::provider::Progress;
@@ -18,7 +22,9 @@ use tokio::time::Instant;
 use super::{ClusterWork, OBSERVE_TIMEOUT, restore, roots, signing};
 use crate::{
     etcd_cluster::{EtcdCluster, observe},
-    on_hosts::{self, Job, RunResult},
+    on_hosts::{
+        Job, RunResult, {self},
+    },
     remote::requests,
 };
 

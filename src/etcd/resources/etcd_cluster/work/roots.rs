@@ -2,7 +2,7 @@
 
 use futures::future::try_join_all;
 use planner::{
-    etcd_cluster::{Observed, Overlap},
+    etcd_cluster::{Observed, change::Overlap},
     host::item::Item,
     name::NodeKey,
 };

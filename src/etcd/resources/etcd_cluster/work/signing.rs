@@ -4,7 +4,9 @@
 use futures::future::try_join_all;
 use host::proto::ObserveRequest;
 use planner::{
-    etcd_cluster::{self as cluster, Desired, Observed, Role, names},
+    etcd_cluster::{
+        Desired, Observed, Role, names, {self as cluster},
+    },
     name::NodeKey,
     observation::holdings::Holding,
 };
@@ -15,7 +17,9 @@ use crate::{
     etcd_cluster::certify::order,
     pki::{
         external::Provisioner,
-        issuance::{self, Order},
+        issuance::{
+            Order, {self},
+        },
     },
     remote::{hosts::Hosts, requests},
 };
@@ -33,7 +37,7 @@ pub(super) async fn verify_served(
     let keys = desired.nodes.keys().filter(|key| observed.host(key).is_some());
     let shown = keys.map(|key| async move {
         let request = ObserveRequest {
-            shown: cluster::tls_ports(desired, key).to_vec(),
+            shown: cluster::phases::tls_ports(desired, key).to_vec(),
             ..ObserveRequest::default()
         };
         Ok::<_, HostError>((key, hosts.observe(key, request).await?.shown))
@@ -41,7 +45,7 @@ pub(super) async fn verify_served(
     for (key, shown) in try_join_all(shown).await? {
         let shown = shown.into_iter().collect();
         let state = cluster::ClusterState::new(desired, observed);
-        if let Some(port) = cluster::stale_port(&state, key, &shown) {
+        if let Some(port) = cluster::phases::stale_port(&state, key, &shown) {
             let unit = names::unit(&desired.name, key);
             return Err(HostError::refused(
                 format!("{} does not serve its new certificate at {port}", desired.label(key)),

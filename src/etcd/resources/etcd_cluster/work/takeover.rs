@@ -9,7 +9,12 @@ use host::{
 };
 use planner::{
     etcd_cluster as cluster,
-    etcd_cluster::{ClusterState, Credentials, InitialState, Note, Origin, Pair, names},
+    etcd_cluster::{
+        ClusterState, names,
+        render::{InitialState, Note},
+        state::{Origin, Pair},
+        takeover::Credentials,
+    },
     host::item::Item,
     name::NodeKey,
     observation::facts::HostFacts,
@@ -35,8 +40,8 @@ impl ClusterWork<'_> {
             origin.client = self.accepted_client(key, &origin, &host).await?;
         }
         let root = self.root.get_or_try_init(|| self.find_root()).await?;
-        self.ensure(key, cluster::before_takeover(self.desired)).await?;
-        let needs_copies = cluster::needs_copies(&self.state(), key, &origin);
+        self.ensure(key, cluster::render::before_takeover(self.desired)).await?;
+        let needs_copies = cluster::takeover::needs_copies(&self.state(), key, &origin);
         if needs_copies {
             self.request_takeover(key, &origin, false).await?;
         }
@@ -49,7 +54,7 @@ impl ClusterWork<'_> {
         if origin.is_untouched && !self.desired.converges() {
             pins.insert(Pin::File(origin.server.certificate.clone()));
         }
-        let roots = cluster::kept_roots(&self.desired.name, &older, root, &pins);
+        let roots = cluster::spec::kept_roots(&self.desired.name, &older, root, &pins);
         let request = self.request(vec![Item::File(roots)]);
         let note = if origin.is_untouched { Note::Found(origin) } else { Note::Nothing };
         self.write_with_note(key, note, request).await?;
@@ -62,9 +67,11 @@ impl ClusterWork<'_> {
         let observed = lock_ignoring_poison(&self.last_observed).clone();
         let keys = self.desired.nodes.keys().filter(|key| observed.host(key).is_some());
         let queries = keys.map(|key| {
-            let paths =
-                cluster::server_certificates(&ClusterState::new(self.desired, &observed), key)
-                    .into_iter();
+            let paths = cluster::takeover::server_certificates(
+                &ClusterState::new(self.desired, &observed),
+                key,
+            )
+            .into_iter();
             let certificates =
                 paths.map(|path| CertificateQuery { path, ..CertificateQuery::default() });
             self.hosts.observe(
@@ -131,10 +138,10 @@ impl ClusterWork<'_> {
         // From here on, a failure leaves a cluster that must be stored in the state.
         self.write_with_note(key, Note::TakenOver, self.request(Vec::new())).await?;
         self.request_takeover(key, &origin, true).await?;
-        let mut items = cluster::prepared(self.desired, key, root);
-        items.extend(cluster::revocation_list(&self.state(), key));
-        items.extend(cluster::remove_borrowed_client(self.desired, key));
-        items.extend(cluster::written(self.desired, key, InitialState::Existing));
+        let mut items = cluster::render::prepared(self.desired, key, root);
+        items.extend(cluster::render::revocation_list(&self.state(), key));
+        items.extend(cluster::render::remove_borrowed_client(self.desired, key));
+        items.extend(cluster::render::written(self.desired, key, InitialState::Existing));
         let mut request = self.request(items);
         request.claims_ports = true;
         request.ports = self.desired.ports().into_iter().map(u32::from).collect();
@@ -154,7 +161,7 @@ impl ClusterWork<'_> {
         origin: &Origin,
         stops: bool,
     ) -> Result<Ensure, HostError> {
-        let copies = cluster::kept_copies(self.desired, key, origin).into_iter();
+        let copies = cluster::render::kept_copies(self.desired, key, origin).into_iter();
         let copies = copies.map(|(from, to, mode)| CopiedFile {
             from,
             to,
@@ -162,8 +169,12 @@ impl ClusterWork<'_> {
             group: names::GROUP.to_owned(),
             mode,
         });
-        let files =
-            cluster::files(self.desired, key, &self.desired.nodes[key], InitialState::Existing);
+        let files = cluster::render::files(
+            self.desired,
+            key,
+            &self.desired.nodes[key],
+            InitialState::Existing,
+        );
         let request = TakeOverRequest {
             owner: self.owner(),
             id: self.desired.id.clone(),
@@ -174,7 +185,7 @@ impl ClusterWork<'_> {
             copies: copies.collect(),
             replaced: files.into_iter().map(|file| file.path).collect(),
             stops,
-            limits_shutdown: cluster::limits_shutdown(
+            limits_shutdown: cluster::phases::limits_shutdown(
                 &lock_ignoring_poison(&self.last_observed),
                 key,
             ),

@@ -5,7 +5,10 @@ use host::{
     rpc,
 };
 use planner::{
-    etcd_cluster::{TokenKeyAction, names, token_key_action},
+    etcd_cluster::{
+        names,
+        render::{TokenKeyAction, token_key_action},
+    },
     host::item::Item as Planned,
     name::NodeKey,
 };

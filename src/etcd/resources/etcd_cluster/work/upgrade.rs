@@ -6,7 +6,9 @@ use host::{
     rpc,
 };
 use planner::{
-    etcd_cluster::{self as cluster, names},
+    etcd_cluster::{
+        names, {self as cluster},
+    },
     name::NodeKey,
 };
 use runtime::{diagnostics::HostError, executor::Ensure};
@@ -46,7 +48,7 @@ impl ClusterWork<'_> {
             Ok::<_, HostError>((key, from_response(response, "").etcd.unwrap_or_default()))
         });
         for (key, etcd) in try_join_all(queries).await? {
-            if !cluster::has_settled(&etcd, line) {
+            if !cluster::phases::has_settled(&etcd, line) {
                 let label = self.desired.label(key);
                 return Err(HostError::NotYet(format!(
                     "{label} has not switched to etcd {line} yet"
@@ -84,7 +86,7 @@ impl ClusterWork<'_> {
     /// Stores a snapshot on a node's host, taken from the least busy healthy member.
     pub(super) async fn keep_snapshot(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let desired = self.desired;
-        let checks = cluster::v2_checks(&self.state());
+        let checks = cluster::phases::v2_checks(&self.state());
         try_join_all(checks.into_iter().map(|(key, binary)| self.check_no_v2_data(key, binary)))
             .await?;
         let members = desired.nodes.iter().map(|(other, node)| {

@@ -8,11 +8,10 @@ use formats::pki::{
 use crate::{
     consent::Consent,
     etcd_cluster::{
-        Run,
+        apply::Run,
         change::Desired,
-        delivery,
         fixture::{desired, etcd_mut, file_mut, host_mut, key, lose, observed, plan, stop},
-        state::{cluster::ClusterState, revocation::required},
+        state::{cluster::ClusterState, delivery, revocation::required},
         step::Step,
     },
     lifecycle::on_hosts::OnHosts as _,

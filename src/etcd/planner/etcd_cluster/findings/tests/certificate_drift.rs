@@ -17,7 +17,7 @@ fn reports_a_failing_renewal_within_hours() {
         certificate.renewal_fails_since_ms = NOW_MS;
         host.now_ms = NOW_MS + hours * 3_600_000;
         // An apply cannot open a port.
-        let plan = crate::etcd_cluster::plan(&desired, &facts);
+        let plan = crate::etcd_cluster::phases::plan(&desired, &facts);
         assert_eq!(plan, crate::etcd_cluster::Plan::default());
         sentences(&desired, &facts)
     };

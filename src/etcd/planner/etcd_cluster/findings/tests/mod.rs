@@ -39,7 +39,7 @@ fn check(change: impl Fn(&mut Observed), expected: &Expect) {
     assert_eq!(drift, sentences(&desired, &observed));
     assert!(drift.is_sorted());
     // Every drift sentence has a step or a blocker.
-    let plan = crate::etcd_cluster::plan(&desired, &observed);
+    let plan = crate::etcd_cluster::phases::plan(&desired, &observed);
     assert!(drift.is_empty() || !plan.steps.is_empty() || !plan.blocked.is_empty());
     expected.assert_eq(&drift.join("\n"));
 }
@@ -57,7 +57,7 @@ fn finds_nothing_after_an_apply() {
         let desired = desired(members);
         let observed = observed(&desired);
         assert_eq!(sentences(&desired, &observed), Vec::<String>::new());
-        let plan = crate::etcd_cluster::plan(&desired, &observed);
+        let plan = crate::etcd_cluster::phases::plan(&desired, &observed);
         assert_eq!(plan, crate::etcd_cluster::Plan::default());
     }
 }
@@ -283,7 +283,7 @@ fn a_unit_from_an_older_release_is_not_rewritten() {
         let lines = text.split_inclusive('\n');
         lines.filter(|line| !line.starts_with("UnsetEnvironment=")).collect()
     });
-    let plan = crate::etcd_cluster::plan(&desired, &facts);
+    let plan = crate::etcd_cluster::phases::plan(&desired, &facts);
     assert_eq!(plan, crate::etcd_cluster::Plan::default());
 }
 
@@ -296,7 +296,7 @@ fn sandboxes_older_renewal_units_without_a_restart() {
         let end = text.find("TimeoutStartSec=").expect("what came later");
         text[..end].to_owned()
     });
-    let plan = crate::etcd_cluster::plan(&desired, &facts);
+    let plan = crate::etcd_cluster::phases::plan(&desired, &facts);
     let steps: Vec<String> = plan.steps.iter().map(ToString::to_string).collect();
     expect!["write configuration and units on node 2"].assert_eq(&steps.join("\n"));
 }
@@ -359,7 +359,7 @@ fn a_missing_tmpfiles_rule_is_repaired_without_a_restart() {
 
 #[test]
 fn lost_gateway_files_are_restored_with_a_restart() {
-    use crate::etcd_cluster::{GatewayFiles, Step};
+    use crate::etcd_cluster::{Step, render::GatewayFiles};
 
     let desired = desired(1).with(|next| next.has_gateway = true);
     let key = desired.nodes.keys().next().expect("a node");
@@ -372,7 +372,7 @@ fn lost_gateway_files_are_restored_with_a_restart() {
     for path in [files.anchors, files.identity] {
         assert!(drift.contains(&format!("{path} is missing")), "{drift}");
     }
-    let steps = crate::etcd_cluster::plan(&desired, &facts).steps;
+    let steps = crate::etcd_cluster::phases::plan(&desired, &facts).steps;
     let is_restart = |step: &Step| matches!(step, Step::RestartMember { .. });
     assert!(steps.iter().any(is_restart), "{steps:?}");
     // Before the gateway is enabled, their absence is no drift.

@@ -246,7 +246,7 @@ mod tests {
                       tolerates no failure";
         assert_eq!(steps(&desired, &observed), [leaves]);
         silence(&mut observed, "2");
-        let next = crate::etcd_cluster::plan(&desired, &observed);
+        let next = crate::etcd_cluster::phases::plan(&desired, &observed);
         assert_eq!(next.steps, [Step::AwaitHealthy { nodes: vec![key("2")] }]);
         let blocked = next.blocked;
         assert!(

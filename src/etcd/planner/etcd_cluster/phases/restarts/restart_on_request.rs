@@ -86,7 +86,7 @@ mod tests {
         let mut facts = observed(&desired(3));
         relist(&mut facts, |members| members[2].is_learner = true);
         let restarts = |facts: &_| {
-            let steps = crate::etcd_cluster::plan(&triggered(), facts).steps;
+            let steps = crate::etcd_cluster::phases::plan(&triggered(), facts).steps;
             steps.iter().any(|step| step.to_string().starts_with("restart node 3"))
         };
         assert!(restarts(&facts));

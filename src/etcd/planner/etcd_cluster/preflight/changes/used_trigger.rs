@@ -77,11 +77,13 @@ fn refuse_removals(view: &View, trigger: &str, diagnostics: &mut Diagnostics) {
 mod tests {
     use crate::{
         etcd_cluster::{
-            Note, Notes, Restored,
             change::Desired,
             fixture::{desired, host_mut, key, lose, observed},
-            preflight::{self, View},
-            spec::restore::Restore,
+            preflight::{
+                View, {self},
+            },
+            render::{Note, Notes},
+            spec::{Restored, restore::Restore},
         },
         lifecycle::{check::CheckStage, on_hosts::OnHosts as _},
         observation::observed::Observed,

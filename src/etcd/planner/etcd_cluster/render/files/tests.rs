@@ -188,7 +188,7 @@ fn timers_renew_in_time_despite_a_15_minute_ca_outage() {
 fn a_new_member_that_waits_for_a_backup_cannot_start_empty() {
     let mut cluster = desired(3);
     assert!(!unit(&cluster, &key("1"), InitialState::New).contains("AssertPathExists"));
-    cluster.restore = Some(crate::etcd_cluster::Restore::default());
+    cluster.restore = Some(crate::etcd_cluster::spec::Restore::default());
     assert!(unit(&cluster, &key("1"), InitialState::New).contains("AssertPathExists"));
 }
 
@@ -196,7 +196,7 @@ fn a_new_member_that_waits_for_a_backup_cannot_start_empty() {
 fn a_host_finds_its_member_by_the_configuration_file() {
     use formats::etcd::member::placed;
 
-    use crate::etcd_cluster::{Role, admitted};
+    use crate::etcd_cluster::{Role, render::admitted};
 
     let desired = desired(3);
     let (key, node) = desired.nodes.iter().next().expect("a node");

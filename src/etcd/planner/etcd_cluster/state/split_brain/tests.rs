@@ -56,7 +56,7 @@ fn an_election_or_a_stale_member_list_is_not_a_split_brain() {
 fn a_voter_that_never_started_is_not_waited_for() {
     let mut facts = observed(&desired(1));
     without_quorum(&mut facts);
-    assert_eq!(crate::etcd_cluster::plan(&desired(1), &facts).blocked, []);
+    assert_eq!(crate::etcd_cluster::phases::plan(&desired(1), &facts).blocked, []);
     let members = &mut etcd_mut(&mut facts, "1").members;
     members.push(MemberFact { name: String::new(), peer_urls: Vec::new(), ..members[0].clone() });
     assert!(planned(&desired(1), &facts).contains("\"member:1\""));
@@ -96,7 +96,7 @@ fn data_of_a_stopped_majority_is_not_moved_aside() {
     lose_data(&cluster, &mut observed, "3");
     assert!(excluded_majority(&ClusterState::new(&cluster, &observed)).is_some());
     lose_data(&cluster, &mut observed, "2");
-    let plan = crate::etcd_cluster::plan(&cluster, &observed);
+    let plan = crate::etcd_cluster::phases::plan(&cluster, &observed);
     assert_eq!(plan.blocked, []);
     assert!(plan.steps.contains(&Step::AddLearner { node: key("2") }), "{plan:?}");
 }
@@ -142,7 +142,7 @@ fn data_left_by_a_failed_scale_up_is_no_split_brain() {
 
 #[test]
 fn a_reverted_scale_down_is_no_split_brain() {
-    use crate::etcd_cluster::{fixture::id, manifests_before_step};
+    use crate::etcd_cluster::{fixture::id, state::manifests_before_step};
 
     let record = |step: &Step, target: &Desired, facts: &mut Observed| {
         for (node, manifest) in manifests_before_step(step, target, facts, |_| false) {
@@ -166,7 +166,7 @@ fn a_reverted_scale_down_is_no_split_brain() {
     }
     assert_eq!(excluded_majority(&ClusterState::new(&cluster, &facts)), None);
     let join = Step::AddLearner { node: key("2") };
-    let plan = crate::etcd_cluster::plan(&cluster, &facts);
+    let plan = crate::etcd_cluster::phases::plan(&cluster, &facts);
     assert_eq!(plan.blocked, []);
     assert!(plan.steps.contains(&join), "{plan:?}");
     // The data that a node gets after it joins again is protected.
@@ -274,7 +274,7 @@ fn a_forced_member_is_not_started_while_its_peers_are_unreachable() {
     }
     let diagnosis =
         split_brain(&ClusterState::new(&cluster, &facts)).expect("a split brain").to_string();
-    let plan = crate::etcd_cluster::plan(&cluster, &facts);
+    let plan = crate::etcd_cluster::phases::plan(&cluster, &facts);
     assert_eq!(plan.steps, []);
     assert!(plan.blocked.iter().any(|blocker| blocker.to_string().starts_with(&diagnosis)));
 
@@ -286,6 +286,6 @@ fn a_forced_member_is_not_started_while_its_peers_are_unreachable() {
         ..Restore::default()
     };
     let recovery = cluster.with(|next| next.restore = Some(restore));
-    let steps = crate::etcd_cluster::plan(&recovery, &facts).steps;
+    let steps = crate::etcd_cluster::phases::plan(&recovery, &facts).steps;
     assert!(steps.contains(&Step::ForceNewCluster { node: key("3") }), "{steps:?}");
 }

@@ -4,14 +4,13 @@ use super::*;
 use crate::{
     etcd_cluster::{
         fixture::{lose_data, unlist},
-        needs_copies, original_certificates,
         phases::transitions::{
             migrate_certificates::TRANSITION,
             stage::{Halt, Progress, Stage},
         },
         spec::trust::roots_path,
         state::cluster::ClusterState,
-        takeover::stale_copies,
+        takeover::{needs_copies, original_certificates, stale_copies},
     },
     lifecycle::{assessment::Update, on_hosts::View},
 };

@@ -237,7 +237,7 @@ fn taken_over_majority_does_not_rejoin_a_member_that_forced_a_new_cluster() {
         stop(&mut observed, node);
     }
     relist(&mut observed, |members| members.truncate(1));
-    let plan = crate::etcd_cluster::plan(&desired, &observed);
+    let plan = crate::etcd_cluster::phases::plan(&desired, &observed);
     assert_eq!(plan.steps, []);
     assert!(matches!(plan.blocked[..], [Blocker::SplitBrain(_)]), "{plan:?}");
 }

@@ -2,7 +2,7 @@
 
 use host::{proto::BackUpClusterRequest, rpc};
 use model::Diagnostic;
-use planner::etcd_cluster::{ClusterState, Observed, nodes_to_back_up};
+use planner::etcd_cluster::{ClusterState, Observed, apply::nodes_to_back_up};
 use runtime::diagnostics::sentence;
 
 use super::lock_ignoring_poison;

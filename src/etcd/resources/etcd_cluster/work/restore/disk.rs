@@ -4,9 +4,10 @@ use host::{proto::SetDataAsideRequest, rpc};
 use model::Diagnostic;
 use planner::{
     etcd_cluster::{
-        ClusterState, DiskSource, Observed,
+        ClusterState, Observed,
         copies::{find_database, old_directories},
         names,
+        spec::DiskSource,
     },
     name::NodeKey,
 };
@@ -14,7 +15,9 @@ use runtime::{diagnostics::HostError, executor::Ensure};
 
 use super::{ClusterWork, lock_ignoring_poison};
 use crate::{
-    remote::copies::{self, Buckets},
+    remote::copies::{
+        Buckets, {self},
+    },
     restore::Backup,
 };
 

@@ -5,7 +5,9 @@ use host::{
     rpc,
 };
 use planner::{
-    etcd_cluster::{self as cluster, names},
+    etcd_cluster::{
+        names, {self as cluster},
+    },
     name::NodeKey,
 };
 use runtime::{diagnostics::HostError, executor::Ensure};
@@ -34,7 +36,7 @@ impl ClusterWork<'_> {
         self.record_restore(key, &mark, false).await?;
         self.control_all(&[key], Verb::Stop).await?;
         let moved_to = self.replace_data(key, true, &mark).await?;
-        self.ensure(key, vec![cluster::kept_rules(self.desired, key, None)]).await?;
+        self.ensure(key, vec![cluster::render::kept_rules(self.desired, key, None)]).await?;
         self.report(&mark, prepared.as_ref(), Some(&moved_to));
         self.restart(key, false).await?;
         self.await_healthy(std::slice::from_ref(key)).await?;

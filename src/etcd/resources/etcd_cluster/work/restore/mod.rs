@@ -24,6 +24,7 @@ mod start;
 
 use std::collections::BTreeSet;
 
+pub(super) use backup::back_up;
 use futures::future::{join_all, try_join_all};
 use host::{
     proto::{
@@ -35,14 +36,15 @@ use host::{
 use model::Diagnostic;
 use planner::{
     etcd_cluster::{
-        self as cluster, InitialState, NodeRestore, Note, Previous, Restoration, Restored,
-        Shutdown, names,
+        apply::{NodeRestore, Previous},
+        names,
+        render::{InitialState, Note, Restoration, Shutdown},
+        spec::Restored,
+        {self as cluster},
     },
     name::NodeKey,
 };
 use runtime::{diagnostics::HostError, executor::Ensure};
-
-pub(super) use backup::back_up;
 
 use super::{ClusterWork, lock_ignoring_poison};
 use crate::remote::requests::control_unit;
@@ -84,7 +86,7 @@ impl ClusterWork<'_> {
             tracing::info!("stopping all members to replace their data");
             try_join_all(nodes.iter().map(|key| self.record_restore(key, &mark, false))).await?;
             let shutdown =
-                cluster::shutdown(self.desired, &lock_ignoring_poison(&self.last_observed));
+                cluster::render::shutdown(self.desired, &lock_ignoring_poison(&self.last_observed));
             for (action, nodes) in shutdown {
                 let verb = match action {
                     Shutdown::Disable => Verb::Disable,
@@ -98,7 +100,7 @@ impl ClusterWork<'_> {
             if is_in_place {
                 self.record_restore(key, &mark, true).await?;
             }
-            self.ensure(key, vec![cluster::kept_rules(self.desired, key, None)]).await?;
+            self.ensure(key, vec![cluster::render::kept_rules(self.desired, key, None)]).await?;
             Ok::<_, HostError>(moved_to)
         };
         let moved_to = try_join_all(nodes.iter().map(replace).collect::<Vec<_>>()).await?;
@@ -111,7 +113,7 @@ impl ClusterWork<'_> {
     /// Brings the source to `nodes`, and verifies it there.
     async fn prepare_databases(&self, nodes: &[NodeKey]) -> Result<Prepared, HostError> {
         let source = Box::pin(self.open_source()).await?;
-        let max_lease_ttl_s = cluster::max_lease_ttl_s(
+        let max_lease_ttl_s = cluster::render::max_lease_ttl_s(
             self.desired,
             &lock_ignoring_poison(&self.last_observed),
             source.point_ms(),
@@ -119,7 +121,7 @@ impl ClusterWork<'_> {
         let rules = &Box::pin(self.keep_rules(nodes, &source)).await?;
         let source = &source;
         let prepare = |key| async move {
-            self.ensure(key, cluster::unstaged_snapshot(self.desired, key)).await?;
+            self.ensure(key, cluster::render::unstaged_snapshot(self.desired, key)).await?;
             Box::pin(self.stage(key, source)).await?;
             let request = PrepareDatabaseRequest {
                 staging: Some(self.staging(key)),
@@ -149,7 +151,7 @@ impl ClusterWork<'_> {
         let view = &self.job.view;
         let revisions = [view.known.highest_revision(), view.observed.highest_revision()];
         let staged = prepared.database.revision;
-        let bump = cluster::revision_bump(
+        let bump = cluster::render::revision_bump(
             self.desired,
             &lock_ignoring_poison(&self.last_observed),
             revisions.into_iter().fold(prepared.reached_revision, i64::max),
@@ -162,7 +164,7 @@ impl ClusterWork<'_> {
         };
         let build = |key| async move {
             if NodeRestore::of(&self.state(), key, true).changes_user {
-                self.ensure(key, vec![cluster::user(self.desired)]).await?;
+                self.ensure(key, vec![cluster::render::user(self.desired)]).await?;
             }
             let restoration = Restoration::new(self.desired, key, mark);
             let request = BuildDataRequest {
@@ -199,14 +201,14 @@ impl ClusterWork<'_> {
         match part.previous {
             Previous::Member => {
                 // The member may have been a learner, and is a voter from now on.
-                self.ensure(key, cluster::before_promotion(self.desired, key)).await?;
+                self.ensure(key, cluster::render::before_promotion(self.desired, key)).await?;
                 moved_to = self.move_aside(key).await?;
                 // A member left with `force-new-cluster` would drop the others.
                 self.write(key, InitialState::Existing, Note::Nothing).await?;
                 if part.changes_user {
                     self.change_user(key).await?;
                 }
-                self.ensure(key, cluster::data(&located, key)).await?;
+                self.ensure(key, cluster::render::data(&located, key)).await?;
             }
             Previous::RetryingUnit => {
                 self.control_all(&[key], Verb::Stop).await?;
@@ -286,7 +288,7 @@ impl ClusterWork<'_> {
                 owner: self.owner(),
                 unit: names::unit(&self.desired.name, key),
                 verb: verb.into(),
-                limits_shutdown: cluster::tolerates_short_shutdown(
+                limits_shutdown: cluster::phases::tolerates_short_shutdown(
                     &lock_ignoring_poison(&self.last_observed),
                     key,
                 ),

@@ -5,7 +5,7 @@
 
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use host::proto::{ReplayDeltasRequest, ReplayHeader, replay_deltas_request::Part};
-use planner::{etcd_cluster::NEARLY_FULL_PERCENT, name::NodeKey};
+use planner::{etcd_cluster::state::NEARLY_FULL_PERCENT, name::NodeKey};
 use runtime::{diagnostics::HostError, progress::Progress};
 use tokio::sync::{Semaphore, mpsc};
 use tokio_stream::wrappers::ReceiverStream;

@@ -5,8 +5,9 @@ use host::{proto::ReadRulesRequest, rpc};
 use planner::{
     backup::access::Rules,
     etcd_cluster::{
-        ClusterState, backup_in_progress, directories_with_rules, kept_rules, kept_rules_in_use,
-        restored_rules,
+        ClusterState,
+        apply::{directories_with_rules, kept_rules_in_use, restored_rules},
+        render::{backup_in_progress, kept_rules},
     },
     name::NodeKey,
 };

@@ -2,13 +2,18 @@
 
 use host::proto::PrepareDatabaseResponse;
 use planner::{
-    etcd_cluster::{self as cluster, DiskSource, Restore},
+    etcd_cluster::{
+        spec::{DiskSource, Restore},
+        {self as cluster},
+    },
     name::NodeKey,
 };
 use runtime::diagnostics::HostError;
 
 use super::{ClusterWork, lock_ignoring_poison};
-use crate::restore::{self, Backup};
+use crate::restore::{
+    Backup, {self},
+};
 
 pub(super) enum Source {
     /// An object, a file, or the database of a surviving disk.
@@ -45,8 +50,10 @@ impl Source {
 
 impl ClusterWork<'_> {
     pub(super) async fn open_source(&self) -> Result<Source, HostError> {
-        let from =
-            cluster::backup_to_restore(self.desired, &lock_ignoring_poison(&self.last_observed));
+        let from = cluster::render::backup_to_restore(
+            self.desired,
+            &lock_ignoring_poison(&self.last_observed),
+        );
         if self.desired.restore.as_ref().and_then(Restore::source_member).is_some() {
             return Ok(Source::Member(from));
         }
@@ -54,15 +61,15 @@ impl ClusterWork<'_> {
             self.open_disk(&source).await?
         } else {
             let lineage =
-                cluster::lineage(self.desired, &lock_ignoring_poison(&self.last_observed));
+                cluster::state::lineage(self.desired, &lock_ignoring_poison(&self.last_observed));
             let subject = restore::Subject { name: &self.desired.name, lineage };
             let block = self.job.config.restore.or_default();
             let found = restore::find(&block, subject, &from).await;
             found.map_err(|error| HostError::refused(error.to_string(), error.hint()))?
         };
         let refusal = match &backup.manifest {
-            Some(manifest) => cluster::check_backup(self.desired, manifest),
-            None => cluster::too_large(self.desired, backup.size()),
+            Some(manifest) => cluster::preflight::check_backup(self.desired, manifest),
+            None => cluster::preflight::too_large(self.desired, backup.size()),
         };
         refusal.map_or_else(|| Ok(Source::Backup(Box::new(backup))), |refusal| Err(refusal.into()))
     }
@@ -100,9 +107,11 @@ impl ClusterWork<'_> {
         };
         // A member has been running its data, even if that fills the quota.
         let refusal = source.backup().and_then(|_| {
-            cluster::too_new(self.desired, &database.storage_version)
-                .or_else(|| cluster::check_snapshot(self.desired, database.has_authentication))
-                .or_else(|| cluster::too_large(self.desired, database.size_bytes))
+            cluster::preflight::too_new(self.desired, &database.storage_version)
+                .or_else(|| {
+                    cluster::preflight::check_snapshot(self.desired, database.has_authentication)
+                })
+                .or_else(|| cluster::preflight::too_large(self.desired, database.size_bytes))
         });
         refusal.map_or(Ok(database), |refusal| Err(refusal.into()))
     }

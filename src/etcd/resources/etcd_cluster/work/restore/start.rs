@@ -51,7 +51,7 @@ impl ClusterWork<'_> {
 
     async fn write_configuration(&self, key: &NodeKey, skips_check: bool) -> Result<(), HostError> {
         let phase = lock_ignoring_poison(&self.notes).phase();
-        let items = cluster::first_start_configuration(
+        let items = cluster::render::first_start_configuration(
             &self.current_configuration(key),
             key,
             phase,
@@ -78,7 +78,7 @@ impl ClusterWork<'_> {
         self.await_healthy(nodes).await?;
         let hashes = self.comparable_hashes(nodes).await?;
         lock_ignoring_poison(&self.restore).unverified.clear();
-        let diverged = cluster::diverged_members(&hashes);
+        let diverged = cluster::apply::diverged_members(&hashes);
         if diverged.is_empty() {
             return Ok(());
         }

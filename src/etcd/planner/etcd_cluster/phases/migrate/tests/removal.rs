@@ -39,7 +39,7 @@ fn the_confirmation_is_refused_until_all_nodes_have_joined() {
         assert!(found.0[0].summary.ends_with("nodes to join"), "{found:?}");
         check_confirmation(&ClusterState::new(&cutover(), &observed), &mut found);
         assert!(found.has_errors());
-        let next = crate::etcd_cluster::plan(&cutover(), &observed).sentences();
+        let next = crate::etcd_cluster::phases::plan(&cutover(), &observed).sentences();
         assert!(!next.concat().contains("remove old member"));
     }
     let mut found = Diagnostics::default();

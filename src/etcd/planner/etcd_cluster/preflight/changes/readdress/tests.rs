@@ -138,7 +138,7 @@ fn certificates_drop_old_names_after_the_restart() {
     let certificates = &host_mut(&mut facts, "1").certificates;
     let names = &certificates["/etc/etcd/ssl/etcd-k8s-1-peer.crt"].dns_names;
     assert!(names.contains(&"db1.example".to_owned()), "{names:?}");
-    let first = crate::etcd_cluster::plan(&configured, &facts).steps.remove(0);
+    let first = crate::etcd_cluster::phases::plan(&configured, &facts).steps.remove(0);
     assert_eq!(first.to_string(), "issue the peer certificate of node 1");
 }
 
@@ -146,7 +146,7 @@ fn certificates_drop_old_names_after_the_restart() {
 fn member_is_not_readdressed_without_permission_to_update_it() {
     let (desired, mut observed) = changed(other_ports);
     etcd_mut(&mut observed, "2").permission = CheckResult::Failed("permission denied".to_owned());
-    let plan = crate::etcd_cluster::plan(&desired, &observed);
+    let plan = crate::etcd_cluster::phases::plan(&desired, &observed);
     let restarts = plan.steps.iter().filter(|step| step.disrupts());
     assert_eq!((restarts.count(), plan.blocked.len()), (0, 3), "{plan:?}");
 }
@@ -222,7 +222,7 @@ fn joining_member_uses_the_current_peer_urls() {
         members[2].is_learner = true;
         members[2].name.clear();
     });
-    let files = crate::etcd_cluster::files_to_join(
+    let files = crate::etcd_cluster::render::files_to_join(
         &ClusterState::new(&desired, &observed),
         &key("3"),
         &desired.nodes[&key("3")],
