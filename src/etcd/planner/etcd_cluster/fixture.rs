@@ -363,7 +363,8 @@ pub(crate) fn lose_data(desired: &Desired, observed: &mut Observed, node: &str) 
     let host = host_mut(observed, node);
     host.files.remove(&desired.paths(&key(node)).wal());
     let data = desired.paths(&key(node)).data;
-    host.files.get_mut(&data).expect("data").populated = false;
+    let directory = host.files.get_mut(&data).expect("data");
+    (directory.populated, directory.database_bytes) = (false, None);
 }
 
 /// Changes the member list that every member returns.

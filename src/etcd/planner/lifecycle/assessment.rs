@@ -229,7 +229,8 @@ impl<D: OnHosts> Update<D> {
             || view.has_new_machine()
             || view.before.as_ref().is_some_and(|before| before.differs_from(&view.desired))
             || (self.changes_settings && prior_reports.status.as_deref() != Some(READY));
-        if is_status_unknown || are_steps_unknown || differs {
+        // The forecast of a refused change shows only the consequences of its error.
+        if (is_status_unknown || are_steps_unknown || differs) && !diagnostics.has_errors() {
             for reason in forecast.blocked {
                 let summary = format!("{what}: part of the change is blocked");
                 diagnostics.warning(Path::NONE, summary, sentence(&reason));

@@ -104,6 +104,10 @@ impl Run {
         self.completed.push(step.clone());
     }
 
+    pub(crate) fn has_completed(&self, step: &Step) -> bool {
+        self.completed.contains(step)
+    }
+
     /// Records that the CA has failed to sign.
     pub fn lose_ca(&mut self) {
         self.is_ca_unavailable = true;

@@ -48,32 +48,34 @@ impl Audit {
             return None;
         }
         let (last, before) = self.last.replace((plan.clone(), facts.clone()))?;
-        let observed = comparable(plan);
-        let mut surprise = None;
-        // The members may or may not have been healthy again when they were observed.
-        for steps in [last.wave(), with_its_wait(&last)] {
-            let expected = next_plan(run, desired, &steps, before.clone(), facts);
-            let blocked = sentences(&expected.blocked);
-            let expected = comparable(&expected);
-            if expected == observed {
-                return None;
-            }
-            surprise =
-                Some(Surprise { after: steps, expected, blocked, observed: observed.clone() });
+        let after = last.wave();
+        if !after.iter().all(|step| run.has_completed(step)) {
+            return None;
         }
-        surprise
+        let observed = comparable(plan);
+        let mut expected = Vec::new();
+        for steps in [after.clone(), with_its_wait(&last)] {
+            expected.extend(possible_plans(run, desired, steps, before.clone(), facts));
+        }
+        if expected.iter().any(|plan| comparable(plan) == observed) {
+            return None;
+        }
+        let expected = expected.pop()?;
+        let blocked = sentences(&expected.blocked);
+        Some(Surprise { after, expected: comparable(&expected), blocked, observed })
     }
 }
 
-/// The first plan after `steps` that begins with more than a wait. The leader is that of `now`.
-fn next_plan(
+/// The plan that is expected after `steps`, and the one after each of its waits, which may have been
+/// over when the hosts were observed. The leader is that of `now`.
+fn possible_plans(
     run: &Run,
     desired: &Desired,
-    steps: &[Step],
+    mut steps: Vec<Step>,
     mut facts: Observed,
     now: &Observed,
-) -> Plan {
-    let mut steps = steps.to_vec();
+) -> Vec<Plan> {
+    let mut plans = Vec::new();
     loop {
         for step in &steps {
             facts = expect(desired, step, facts);
@@ -83,10 +85,14 @@ fn next_plan(
             steps: Vec::new(),
             blocked: vec![Blocker::Unpredictable { why: refusal.cause }],
         });
-        if !is_wait(&plan.wave()) || plan.wave() == steps {
-            return plan;
+        // The first step that ends a wave, if it is a wait.
+        let wait = plan.steps.iter().find(|step| step.ends_wave()).cloned();
+        let wait = Vec::from_iter(wait);
+        plans.push(plan);
+        if !is_wait(&wait) || wait == steps {
+            return plans;
         }
-        steps = plan.wave();
+        steps = wait;
     }
 }
 

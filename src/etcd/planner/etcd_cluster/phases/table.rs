@@ -44,7 +44,7 @@ pub(crate) const PHASES: &[Phase] = &[
     Phase::Gate(When::Always,    take_over::plan),
     Phase::Gate(When::Creation,  verify_hosts::require_all),
     Phase::Gate(When::Creation,  restore::replace_old_directories),
-    Phase::Steps(When::Existing, bootstrap::record_early),
+    Phase::Gate(When::Existing,  bootstrap::record_early),
 
     // Disaster recovery. A restore replaces the data of all sides, so a split brain does not block
     // it.

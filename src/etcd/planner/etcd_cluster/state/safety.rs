@@ -17,8 +17,8 @@
 //! For example, five voters need three. If node 5 is unreachable, node 1 may restart, because 2, 3
 //! and 4 remain. Node 2 follows once node 1 is healthy again. If node 4 fails meanwhile, only 1 and
 //! 3 would remain, so node 2 is not touched and the apply fails. Of three voters with one down,
-//! neither of the others may restart. Starting a stopped member disrupts nothing, so a plan does
-//! that first, and then counts on it.
+//! neither of the others may restart. Starting a stopped member disrupts nothing, so an apply does
+//! that first.
 //!
 //! A removal shrinks the list, so the healthy voters that remain must be a quorum of the shorter
 //! one. Of three with one dead, the dead one may be removed, and a healthy one may not.

@@ -45,6 +45,7 @@ fn a_reinstalled_host_is_prepared_once_the_quorum_is_back() {
         issue the client certificate of node 2
         write configuration and units on node 2
         enable the unit and timers on node 2
+        record on node 2 that the cluster exists
         remove the member of node 2, whose data is lost
         add node 2 as a learner
         start node 2

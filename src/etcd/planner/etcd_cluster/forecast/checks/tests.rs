@@ -14,6 +14,8 @@ use crate::{
     observation::{facts::CheckResult, observed::Observed},
 };
 
+const ASSUMES_MEMBERS: &str = "warning: Cluster k8s: the plan assumes its member list and alarms";
+
 /// A change of the configuration of a cluster, after `fault` has happened to it.
 fn view(before: &Desired, desired: Desired, fault: impl Fn(&mut Observed)) -> View {
     let mut facts = observed(before);
@@ -231,7 +233,7 @@ fn a_missing_role_prevents_neither_a_destroy_nor_the_return_of_quorum() {
         without_quorum(observed);
         deny(observed);
     });
-    assert_eq!(reported(&stopped), [""; 0]);
+    assert_eq!(reported(&stopped), [ASSUMES_MEMBERS]);
 }
 
 #[test]
@@ -261,11 +263,15 @@ fn a_recovery_from_quorum_loss_can_upgrade_in_the_same_apply() {
         })
     };
     let without_bucket = "warning: Cluster k8s: a backup may be newer";
-    assert_eq!(reported(&recover("3.5.21")), [without_bucket]);
+    assert_eq!(reported(&recover("3.5.21")), [without_bucket, ASSUMES_MEMBERS]);
     let upgraded = recover("3.5.35");
-    assert_eq!(reported(&upgraded), [without_bucket]);
+    assert_eq!(reported(&upgraded), [without_bucket, ASSUMES_MEMBERS]);
     let refreshed = View { reported_unreachable: [key("2"), key("3")].into(), ..upgraded.clone() };
-    assert_eq!(reported(&refreshed), [without_bucket], "a recovery is not advised again");
+    assert_eq!(
+        reported(&refreshed),
+        [without_bucket, ASSUMES_MEMBERS],
+        "a recovery is not advised again"
+    );
     let steps = Desired::forecast(&upgraded).steps;
     assert_eq!(steps[0], "install etcd 3.5.35 on node 1");
     assert!(

@@ -48,11 +48,14 @@ pub(crate) fn start(_: &ClusterState<'_>, plan: &mut Draft<'_>) {
     }
 }
 
-/// Records the quorum of an unfinished creation before its members change.
-pub(crate) fn record_early(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
-    for key in state.healthy_nodes().filter(|_| state.has_unrecorded_quorum()) {
-        plan.push(Step::FinishBootstrap { node: key.clone() });
+/// Records the quorum of an unfinished creation before its members change. Files that were written
+/// in the same wave could still say that the cluster is new.
+pub(crate) fn record_early(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
+    if !state.has_unrecorded_quorum() {
+        return Flow::Continue;
     }
+    plan.extend(state.healthy_nodes().map(|key| Step::FinishBootstrap { node: key.clone() }));
+    Flow::Stop
 }
 
 /// Records the first quorum on hosts that have not recorded it yet.

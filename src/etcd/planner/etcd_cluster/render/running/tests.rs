@@ -47,7 +47,7 @@ fn members_move_to_another_user_one_at_a_time() {
         wait until node 2 is healthy
         restart node 3 as user etcd-k8s, which takes ownership of its data and keys; the cluster keeps serving, unless another member fails
         wait until node 3 is healthy
-        move leadership from node 1 to node 3
+        move leadership from node 1 to node 2
         restart node 1 as user etcd-k8s, which takes ownership of its data and keys; the cluster keeps serving, unless another member fails
         wait until node 1 is healthy
     "#]]

@@ -125,6 +125,25 @@ fn members_are_prepared_and_then_taken_over_one_at_a_time() {
         install etcd 3.5.35 on node 2
         copy the certificates of etcd-k8s-3.service on node 3
         install etcd 3.5.35 on node 3
+        take over node 2 from etcd-k8s-2.service with one restart; the cluster keeps serving, unless another member fails
+        wait until node 2 is healthy
+        take over node 3 from etcd-k8s-3.service with one restart; the cluster keeps serving, unless another member fails
+        wait until node 3 is healthy
+        move leadership from node 1 to node 2
+        take over node 1 from etcd-k8s-1.service with one restart; the cluster keeps serving, unless another member fails
+        wait until node 1 is healthy
+        issue the peer certificate of node 1
+        issue the server certificate of node 1
+        issue the client certificate of node 1
+        enable the unit and timers on node 1
+        issue the peer certificate of node 2
+        issue the server certificate of node 2
+        issue the client certificate of node 2
+        enable the unit and timers on node 2
+        issue the peer certificate of node 3
+        issue the server certificate of node 3
+        issue the client certificate of node 3
+        enable the unit and timers on node 3
     "#]]
     .assert_eq(&planned(&desired, &observed));
     for node in ["1", "2", "3"] {
@@ -138,6 +157,18 @@ fn members_are_prepared_and_then_taken_over_one_at_a_time() {
         move leadership from node 1 to node 2
         take over node 1 from etcd-k8s-1.service with one restart; the cluster keeps serving, unless another member fails
         wait until node 1 is healthy
+        issue the peer certificate of node 1
+        issue the server certificate of node 1
+        issue the client certificate of node 1
+        enable the unit and timers on node 1
+        issue the peer certificate of node 2
+        issue the server certificate of node 2
+        issue the client certificate of node 2
+        enable the unit and timers on node 2
+        issue the peer certificate of node 3
+        issue the server certificate of node 3
+        issue the client certificate of node 3
+        enable the unit and timers on node 3
     "#]]
     .assert_eq(&planned(&desired, &observed));
     take(&desired, &mut observed, "2");
@@ -150,6 +181,14 @@ fn members_are_prepared_and_then_taken_over_one_at_a_time() {
         move leadership from node 1 to node 2
         take over node 1 from etcd-k8s-1.service with one restart; the cluster keeps serving, unless another member fails
         wait until node 1 is healthy
+        issue the peer certificate of node 1
+        issue the server certificate of node 1
+        issue the client certificate of node 1
+        enable the unit and timers on node 1
+        issue the peer certificate of node 3
+        issue the server certificate of node 3
+        issue the client certificate of node 3
+        enable the unit and timers on node 3
     "#]]
     .assert_eq(&planned(&desired, &observed));
     take(&desired, &mut observed, "3");
@@ -160,6 +199,10 @@ fn members_are_prepared_and_then_taken_over_one_at_a_time() {
         move leadership from node 1 to node 2
         take over node 1 from etcd-k8s-1.service with one restart; the cluster keeps serving, unless another member fails
         wait until node 1 is healthy
+        issue the peer certificate of node 1
+        issue the server certificate of node 1
+        issue the client certificate of node 1
+        enable the unit and timers on node 1
     "#]]
     .assert_eq(&planned(&desired, &observed));
     take(&desired, &mut observed, "3");

@@ -289,13 +289,13 @@ fn a_lost_learner_is_out_before_another_joins() {
         both,
         &expect![[r#"
             remove member 8e9e0034 of node 4, whose data is lost
-            add node 4 as a learner
-            start node 4
-            promote node 4 when it has caught up
             remove member 8e9e0031 of node 1, whose data is lost
             add node 1 as a learner
             start node 1
             promote node 1 when it has caught up
+            add node 4 as a learner
+            start node 4
+            promote node 4 when it has caught up
         "#]],
     );
 }
@@ -314,14 +314,14 @@ fn an_unfinished_join_completes_before_the_next_starts() {
         mixed,
         &expect![[r#"
             promote node 5 when it has caught up
-            move the data directory of node 3 aside
-            add node 3 as a learner
-            start node 3
-            promote node 3 when it has caught up
             remove member 8e9e0032 of node 2, whose data is lost
             add node 2 as a learner
             start node 2
             promote node 2 when it has caught up
+            move the data directory of node 3 aside
+            add node 3 as a learner
+            start node 3
+            promote node 3 when it has caught up
         "#]],
     );
 }

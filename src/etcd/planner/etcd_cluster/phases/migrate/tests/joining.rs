@@ -105,6 +105,15 @@ fn versions_and_authentication_decide_whether_a_cluster_is_joined() {
         record on node 1 that the cluster exists
         record on node 2 that the cluster exists
         record on node 3 that the cluster exists
+        add node 1 as a learner
+        start node 1
+        promote node 1 when it has caught up
+        add node 2 as a learner
+        start node 2
+        promote node 2 when it has caught up
+        add node 3 as a learner
+        start node 3
+        promote node 3 when it has caught up
         blocked: the old cluster cannot be joined: the member at https://10.0.2.1:2379 runs etcd 3.4.45 with authentication, which etcd does not support beside 3.5 members. Run `etcdctl auth disable`, which keeps all users and roles but gives every client full access, and enable it again once the old members are removed. To keep it enabled, restore a snapshot into a new cluster (see "Migrate with a snapshot" in the guide "Take over an existing cluster") instead
         blocked: the old cluster cannot be joined: the member at https://10.0.2.1:2379 runs etcd 3.4.23 with authentication, which etcd does not support beside 3.5 members. Run `etcdctl auth disable`, which keeps all users and roles but gives every client full access, and enable it again once the old members are removed. To keep it enabled, restore a snapshot into a new cluster (see "Migrate with a snapshot" in the guide "Take over an existing cluster") instead
         blocked: the old cluster cannot be joined: the member at https://10.0.2.1:2379 runs etcd 3.4.23, and did not report whether authentication is enabled. Apply again

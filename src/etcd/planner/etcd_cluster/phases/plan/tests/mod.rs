@@ -234,7 +234,7 @@ fn a_stopped_member_starts_with_the_new_settings_and_is_not_restarted() {
             restart node 3; the cluster keeps serving, unless another member fails
             wait until node 3 is healthy
             write configuration and units on node 1
-            move leadership from node 1 to node 3
+            move leadership from node 1 to node 2
             restart node 1; the cluster keeps serving, unless another member fails
             wait until node 1 is healthy
         "#]],
@@ -311,7 +311,7 @@ fn announces_steps_that_become_safe_after_repairs() {
             restart node 3; the cluster keeps serving, unless another member fails
             wait until node 3 is healthy
             write configuration and units on node 1
-            move leadership from node 1 to node 3
+            move leadership from node 1 to node 2
             restart node 1; the cluster keeps serving, unless another member fails
             wait until node 1 is healthy
         "#]],

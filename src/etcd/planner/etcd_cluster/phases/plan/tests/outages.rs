@@ -75,7 +75,6 @@ fn does_not_wait_for_an_impossible_quorum() {
         one,
         &expect![[r#"
             start node 1
-            blocked: node 1 (10.0.1.11) cannot become healthy yet: 1 of 3 members are known to have their data, and quorum requires 2
         "#]],
     );
 }

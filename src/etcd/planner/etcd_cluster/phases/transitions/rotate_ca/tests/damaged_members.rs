@@ -208,7 +208,7 @@ fn a_wiped_host_rejoins_after_the_full_restart() {
         write configuration and units on node 3
         enable the unit and timers on node 3
         record on node 3 that the cluster exists
-        remove member 8e9e0033 of node 3, whose data is lost
+        remove the member of node 3, whose data is lost
         add node 3 as a learner
         start node 3
         promote node 3 when it has caught up"#]].assert_eq(&announced(&configured, &facts));
