@@ -11,6 +11,7 @@ use super::{
     resource, store,
     values::{Scope, evaluate, proposed, received, schema},
 };
+use crate::model::world::locked;
 
 /// A saved plan.
 #[derive(Clone, Debug, Default)]
@@ -120,6 +121,7 @@ impl Cli {
         replaced: &[String],
     ) -> Result<Plan, ApplyError> {
         let provider = self.start().await;
+        locked(&self.network.world).may_reveal_work = false;
         let mut plan = Plan {
             configuration: configuration.clone(),
             refreshed: state.clone(),
@@ -151,6 +153,7 @@ impl Cli {
             }
             let config = evaluate(schema(address), &configuration[address], &scope);
             let (change, diagnostics) = change(&*resource, address, prior.as_ref(), config).await;
+            locked(&self.network.world).review_warnings(&diagnostics);
             plan.report(address, &diagnostics)?;
             if change.planned != change.prior {
                 plan.changes.insert(address.clone(), change.planned.clone());

@@ -14,9 +14,6 @@ use crate::model::{
     world::{World, locked},
 };
 
-/// The error of an apply that stops before a disruptive step that its plan did not announce.
-const FACTS_CHANGED: &str = "cluster changed since the plan";
-
 /// The hint of an apply that has no quorum without a broken member whose node was removed.
 const REVERT_NODES_HINT: &str = "revert nodes and apply first";
 
@@ -249,7 +246,8 @@ async fn apply_until_complete(terraform: &mut Terraform) -> Result<(), String> {
     loop {
         kill_after += 1 + draw(terraform, 2 + kill_after / 2);
         record(terraform, Action::StartApply(Some(kill_after as u64)));
-        let result = terraform.apply(Some(Duration::from_secs(kill_after as u64))).await;
+        let result =
+            terraform.apply_undisturbed(Some(Duration::from_secs(kill_after as u64))).await;
         record(terraform, Action::AwaitApply);
         with(terraform, |world| {
             world.disrupted = None;
@@ -258,7 +256,9 @@ async fn apply_until_complete(terraform: &mut Terraform) -> Result<(), String> {
         check_invariants(terraform)?;
         match result {
             Ok(()) => return Ok(()),
-            Err(ApplyError::Refused(reason)) if !reason.contains(FACTS_CHANGED) => {
+            Err(ApplyError::Refused(reason))
+                if !with(terraform, |world| world.excuses(&reason)) =>
+            {
                 return Err(reason);
             }
             Err(_) => {}
@@ -351,7 +351,7 @@ pub(super) async fn ensure_created(terraform: &mut Terraform) -> Result<(), Stri
         // A takeover needs the members to be running again.
         sleep(Duration::from_secs(30)).await;
     }
-    let result = terraform.apply(None).await;
+    let result = terraform.apply_undisturbed(None).await;
     check_invariants(terraform)?;
     result.map_err(|reason| format!("the creation failed: {reason:?}"))
 }
@@ -419,10 +419,9 @@ pub(super) async fn repair(terraform: &mut Terraform) -> Result<bool, String> {
 }
 
 async fn apply(terraform: &mut Terraform) -> Result<(), ApplyError> {
-    match terraform.apply(None).await {
-        // A plan cannot announce steps for facts that it could not observe.
-        Err(ApplyError::Refused(reason)) if reason.contains(FACTS_CHANGED) => {
-            terraform.apply(None).await
+    match terraform.apply_undisturbed(None).await {
+        Err(ApplyError::Refused(reason)) if with(terraform, |world| world.excuses(&reason)) => {
+            terraform.apply_undisturbed(None).await
         }
         result => result,
     }

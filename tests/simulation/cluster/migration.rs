@@ -170,34 +170,35 @@ async fn disturbed(terraform: &mut Terraform, command: Command) -> Result<(), St
     Ok(())
 }
 
-/// Without faults, the command must succeed. A plan cannot announce steps for facts that need a
-/// quorum, so an apply gets a second attempt.
+/// Without faults, the command must succeed, unless its error has a hint that is followed.
 async fn complete(terraform: &mut Terraform, command: Command) -> Result<(), String> {
     locked(&terraform.world).heal();
     sleep(Duration::from_secs(30)).await;
+    locked(&terraform.world).is_undisturbed = true;
     let mut result = run(terraform, command, None).await;
+    locked(&terraform.world).is_undisturbed = false;
     after_apply(terraform, &result)?;
     let is_destroy = matches!(command, Command::Destroy);
-    if is_destroy
-        && matches!(
-            &result,
-            Err(ApplyError::Refused(reason)) if reason.contains("cannot leave the old cluster")
-        )
-    {
+    let says = |words| matches!(&result, Err(ApplyError::Refused(why)) if why.contains(words));
+    let must_repair = is_destroy && says("cannot leave the old cluster");
+    let must_rejoin = says("Apply without clients_moved");
+    let is_excused = matches!(
+        &result, Err(ApplyError::Refused(why)) if locked(&terraform.world).excuses(why)
+    );
+    let may_repeat = must_repair || must_rejoin || is_excused;
+    if must_repair {
         // The hint: stopped members must be started first, and broken ones repaired.
         let repaired = run(terraform, Command::Apply, None).await;
         after_apply(terraform, &repaired)?;
     }
-    if matches!(
-        &result, Err(ApplyError::Refused(reason)) if reason.contains("Apply without clients_moved")
-    ) {
+    if must_rejoin {
         // A member that lost its data has not rejoined yet.
         locked(&terraform.world).desired.clients_moved = false;
         let rejoined = run(terraform, Command::Apply, None).await;
         after_apply(terraform, &rejoined)?;
         locked(&terraform.world).desired.clients_moved = true;
     }
-    if result.is_err() {
+    if may_repeat {
         result = run(terraform, command, None).await;
         after_apply(terraform, &result)?;
     }

@@ -71,6 +71,7 @@ impl Terraform {
     async fn plan(&self, resource: &dyn Resource) -> Result<Change, ApplyError> {
         let config = {
             let mut world = locked(&self.world);
+            world.may_reveal_work = false;
             world.planned = Some(world.desired.clone());
             world.desired.to_value(resource)
         };
@@ -82,6 +83,7 @@ impl Terraform {
             identity: Value::Null,
         };
         let plan = resource.plan(change.clone()).await;
+        locked(&self.world).review_warnings(&plan.diagnostics);
         errors(&plan.diagnostics)?;
         Ok(Change { planned: plan.planned, private: plan.private, ..change })
     }
@@ -141,6 +143,17 @@ impl Terraform {
         let (progress, _lines) = Progress::channel();
         let result = timeout(kill_after, action.invoke(config, &progress)).await;
         errors(&result.map_err(|_| ApplyError::Killed)?)
+    }
+
+    /// Like [`Self::apply`], while no fault occurs.
+    pub(crate) async fn apply_undisturbed(
+        &mut self,
+        kill_after: Option<Duration>,
+    ) -> Result<(), ApplyError> {
+        locked(&self.world).is_undisturbed = true;
+        let result = self.apply(kill_after).await;
+        locked(&self.world).is_undisturbed = false;
+        result
     }
 
     /// Plans and applies. The provider is killed after `kill_after` if it is still running.

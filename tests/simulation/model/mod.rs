@@ -10,6 +10,7 @@ pub(crate) mod etcd;
 pub(crate) mod event;
 pub(crate) mod fault;
 pub(crate) mod firewall;
+pub(crate) mod forecast;
 pub(crate) mod helper;
 pub(crate) mod latency;
 pub(crate) mod leave;
@@ -27,10 +28,9 @@ pub(crate) mod world;
 
 use std::sync::{Arc, Mutex};
 
+use event::Setup;
 use tests::random::Random;
 use tokio::time::Instant;
-
-use event::Setup;
 use world::{Shared, World, locked};
 
 /// Runs `work` in a new world, on a clock that jumps to the next timer.
@@ -43,6 +43,7 @@ pub(crate) fn run<T>(setup: Setup, random: Random, work: impl AsyncFnOnce(Shared
     runtime.block_on(async {
         let world = Arc::new(Mutex::new(World::new(setup, random)));
         backup::bucket::serve(&world);
+        let _watch = forecast::watch(&world);
         let clock = world.clone();
         provider::simulate_clock(move || locked(&clock).time_at(Instant::now()));
         Box::pin(work(world)).await

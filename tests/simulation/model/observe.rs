@@ -184,7 +184,9 @@ impl World {
         }
         let [data, wal] = &host.data_paths;
         if let Some(mode) = host.directories.get(&query.path) {
-            return directory(*mode, host.data.is_some() && query.path == *data);
+            let has_data = host.data.is_some() && query.path == *data;
+            let database_bytes = if has_data { self.file_bytes(key).cast_unsigned() } else { 0 };
+            return FileFact { database_bytes, ..directory(*mode, has_data) };
         }
         if host.data.is_some()
             && (query.path == *wal || query.path == format!("{data}/member/snap"))

@@ -359,6 +359,10 @@ pub(crate) struct World {
     pub(crate) effects: Vec<Effect>,
     /// The provider has started to record the end of an apply on the hosts.
     pub(crate) is_apply_ending: bool,
+    /// No fault occurs during the current apply, so each wave must be the expected one.
+    pub(crate) is_undisturbed: bool,
+    /// The last plan had no quorum, and its assumptions about the cluster were wrong.
+    pub(crate) may_reveal_work: bool,
     /// The apply is killed when it has made this many more calls to hosts.
     pub(crate) calls_until_kill: Option<usize>,
     /// Instead of that kill, the connection drops before the response.
@@ -473,6 +477,8 @@ impl World {
             destroying: BTreeSet::new(),
             effects: Vec::new(),
             is_apply_ending: false,
+            is_undisturbed: false,
+            may_reveal_work: false,
             calls_until_kill: None,
             only_disconnects: false,
             kill: Arc::default(),

@@ -144,7 +144,9 @@ impl Run {
         };
         let voters = self.world().voters_to_keep();
         let mut state = mem::take(&mut self.user.state);
+        self.world().is_undisturbed = !may_fail;
         let outcome = self.execute(&plan, &mut state, kill_after).await;
+        self.world().is_undisturbed = false;
         let id = |state: &State, address: &str| {
             state.get(address).map(|object| object.values.get("id").clone())
         };
@@ -171,6 +173,7 @@ impl Run {
         // one after a change there.
         let may_differ = is_saved && self.user.has_fault_after_readdress;
         if let Outcome::Failed(text) = &outcome
+            && !self.world().excuses(text)
             && (!may_fail || (text.contains(INCONSISTENT) && !may_differ))
         {
             self.findings.push(
@@ -210,14 +213,6 @@ impl Run {
     }
 
     pub(super) async fn converge(&mut self) -> Result<(), Finding> {
-        // Without quorum a plan cannot see an alarm, and so cannot announce the compaction that
-        // clears it. A recovery from quorum loss that is resumed keeps its steps.
-        let has_alarm = self.world().database.has_space_alarm;
-        let restore = self.world().desired.restore.clone();
-        let is_forced = restore.is_some_and(|restore| restore.is_from_member());
-        if has_alarm && (is_forced || !self.world().has_quorum()) {
-            self.complete().await?;
-        }
         if self.complete().await? == Outcome::Applied {
             let next = self.plan().await;
             match next {
