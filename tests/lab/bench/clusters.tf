@@ -36,6 +36,8 @@ variable "desired" {
     ca_nodes       = optional(list(string), ["1"])
     active_node    = optional(string, "1")
     ca_recipient   = optional(string)
+    next_ca        = optional(bool, false)
+    rotates        = optional(bool, false)
     delta_interval = optional(string)
 
     quota_backend_bytes  = optional(number, 4294967296)
@@ -101,10 +103,16 @@ resource "etcd_step_ca" "main" {
   active_node    = var.desired.active_node
 }
 
+resource "etcd_step_ca" "next" {
+  count = var.desired.next_ca ? 1 : 0
+  name  = "next"
+  nodes = { "2" = { host = var.hosts[1] } }
+}
+
 resource "etcd_cluster" "first" {
   name                = "first"
   read_only_user      = var.read_only_user
-  issuer              = etcd_step_ca.main.issuer
+  issuer              = var.desired.rotates ? etcd_step_ca.next[0].issuer : etcd_step_ca.main.issuer
   nodes               = local.nodes
   quota_backend_bytes = var.desired.quota_backend_bytes
   version             = var.desired.version

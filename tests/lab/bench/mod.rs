@@ -16,33 +16,36 @@ mod fleet;
 mod image;
 mod memory;
 mod place;
+mod processor;
 mod recovery;
 mod restarts;
 mod restore;
+mod rotation;
 mod sizes;
 mod talos;
 mod undo;
 
-use std::io;
-use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::{
+    io,
+    path::{Path, PathBuf},
+    time::{Duration, Instant},
+};
 
 use clap::ValueEnum;
-
 pub use figures::Figures;
 use figures::Goal;
 
-use crate::bucket;
-use crate::command;
-use crate::containers::host;
-use crate::containers::lab;
-use crate::home::{self, Home};
-use crate::peers::archive;
-use crate::peers::program;
-use crate::peers::provider::{self, Provider};
-use crate::prerequisite;
-use crate::progress;
-use crate::runner::workspace;
+use crate::{
+    bucket, command,
+    containers::{host, lab},
+    home::{self, Home},
+    peers::{
+        archive, program,
+        provider::{self, Provider},
+    },
+    prerequisite, progress,
+    runner::workspace,
+};
 
 /// A figure could not be measured.
 #[derive(Debug, thiserror::Error)]
@@ -101,6 +104,8 @@ pub enum Part {
     Changes,
     /// What clients notice of rolling restarts.
     Restarts,
+    /// The plan of a CA rotation with nine members.
+    Rotation,
     /// A plan with a dead host, and its replacement.
     DeadHost,
     /// Plans of 10 and 40 clusters on eight hosts.
@@ -165,6 +170,9 @@ pub fn run(home: &Home, runs: usize, parts: &[Part], is_quick: bool) -> Result<F
         }
         if parts.contains(&Part::Restarts) {
             restarts::measure(home, &provider, &archives, &mut figures)?;
+        }
+        if parts.contains(&Part::Rotation) {
+            rotation::measure(home, &provider, &archives, &mut figures)?;
         }
         if parts.contains(&Part::DeadHost) {
             dead_host::measure(home, &provider, &archives, &mut figures)?;
