@@ -69,7 +69,7 @@ pub trait Work: Send + Sync {
 pub struct Next<S> {
     /// The steps that may run now; empty if all are done or blocked.
     pub wave: Vec<S>,
-    /// All remaining steps, including the wave, for error reports.
+    /// The remaining steps that are known now, including the wave, for error reports.
     pub left: Vec<S>,
     /// The reasons why steps are blocked.
     pub blocked: Vec<String>,

@@ -15,11 +15,9 @@ use model::{Diagnostic, Diagnostics};
 pub(crate) use crate::fixture::{issuer, key};
 use crate::{
     config::common::Common,
-    consent::Consent,
     etcd_cluster::{
-        apply::Run,
         change::Desired,
-        forecast::{first_facts, stages::UpdateForecast},
+        forecast::stages::UpdateForecast,
         lint::lint,
         names,
         plan::Plan,
@@ -35,7 +33,6 @@ use crate::{
                 manifest::{Manifest, NotedFields},
                 membership::{Standing, standing},
             },
-            revocation::deferral,
         },
     },
     fixture::{nodes, written},
@@ -435,11 +432,7 @@ pub(crate) fn warned(desired: &Desired, observed: &Observed) -> String {
 
 /// All steps that bring the cluster to `desired`, and what is blocked afterwards.
 pub(crate) fn plan(desired: &Desired, observed: &Observed) -> Plan {
-    let mut run = Run::new(Observed::default(), Some(Consent::default()));
-    let restarts = deferral(&ClusterState::new(desired, observed)).is_none();
-    let stage = desired.with(|next| next.change.restarts_for_revocation = Some(restarts));
-    let facts = first_facts::of_update(&View::of(stage.clone(), observed.clone()), &stage);
-    UpdateForecast::default().converge(&stage, facts, &mut run)
+    UpdateForecast::single_stage(desired, observed)
 }
 
 /// The planned steps and blockers, one per line.

@@ -4,7 +4,7 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         findings::drift::drift,
-        phases::plan::plan,
+        forecast::stages::UpdateForecast,
         state::{cluster::ClusterState, safety::check_single_leader},
     },
     lifecycle::volatile_facts,
@@ -14,13 +14,15 @@ use crate::{
 /// Whether two observations are equivalent for both the plan and the user.
 pub(crate) fn is_same(desired: &Desired, now: &Observed, before: &Observed) -> bool {
     let state = |observed: &Observed| ClusterState::new(desired, observed);
+    let repairs =
+        |observed: &Observed| UpdateForecast::single_stage(desired, &observed.without_leader());
     let has_one_leader = |observed: &Observed| check_single_leader(&state(observed)).is_ok();
     let members_agree_on_leader = |observed: &Observed| {
         has_one_leader(observed) && has_one_leader(&observed.with_members_in_rotation())
     };
     now.remembers_same_machines(before)
         && volatile_facts::is_same(&now.hosts, &before.hosts)
-        && plan(desired, &now.without_leader()) == plan(desired, &before.without_leader())
+        && repairs(now) == repairs(before)
         && drift(&state(now)) == drift(&state(before))
         // An observation taken during an election has two leaders, and must not be kept for later
         // plans.
@@ -33,7 +35,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        etcd_cluster::fixture::{desired, host_mut, lose, observed},
+        etcd_cluster::fixture::{desired, etcd_mut, host_mut, lose, observed, stop},
         observation::facts::{CheckResult, HostFacts, UnitFact},
     };
 
@@ -76,6 +78,17 @@ mod tests {
         assert!(is_same_after(&|host| host.os = "debian 14".to_owned()));
         assert!(is_same_after(&|host| host.systemd_version += 5));
         assert!(!is_same_after(&|host| host.systemd_version = 219));
+    }
+
+    #[test]
+    fn sizes_are_stored_again_if_they_change_a_later_wave() {
+        let desired = desired(3);
+        let mut before = observed(&desired);
+        stop(&mut before, "3");
+        let mut now = before.clone();
+        let etcd = etcd_mut(&mut now, "1");
+        (etcd.database_size_bytes, etcd.database_used_bytes) = (2040 << 20, 100 << 20);
+        assert!(!is_same(&desired, &now, &before));
     }
 
     #[test]

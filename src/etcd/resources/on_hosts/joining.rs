@@ -20,7 +20,8 @@ use crate::{
     remote::facts::{Facts, from_response, with_records},
 };
 
-/// Probes the new hosts, runs the checks of [`CheckStage::PlanJoin`] on them, and returns their facts.
+/// Probes the new hosts, runs the checks of [`CheckStage::PlanJoin`] on them, and returns their
+/// facts.
 /// An unreachable host is only a warning, because the same apply may create it.
 pub(crate) async fn check_joining<K: ResourceType>(
     target: &Target<K::Desired>,

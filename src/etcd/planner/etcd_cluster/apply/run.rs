@@ -180,7 +180,13 @@ impl Run {
         observed: &Observed,
         may_compact: bool,
     ) -> Result<Plan, Diagnostic> {
-        let desired = &*remaining_after(desired, &self.completed);
+        let desired = &remaining_after(desired, &self.completed).with(|next| {
+            let revocations = self.completed.iter().filter_map(|step| match step {
+                Step::Revoke { nodes } => Some(nodes.clone()),
+                _ => None,
+            });
+            next.change.attempted_revocations.extend(revocations);
+        });
         // Every deletion adds history, which must not stop other repairs.
         let observed = &mut observed.clone();
         for etcd in observed.responses_mut() {
@@ -197,9 +203,6 @@ impl Run {
             // The resource is not in the state yet.
             plan.steps.retain(|step| !matches!(step, Step::ClaimCreation { .. }));
         }
-        // A host whose list cannot be written keeps its drift, and blocks nothing.
-        plan.steps
-            .retain(|step| !(matches!(step, Step::Revoke { .. }) && self.completed.contains(step)));
         if self.defers_step_cli && !observed.bootstrapped() {
             plan.steps.retain(|step| {
                 !(matches!(step, Step::InstallBinaries { .. }) && self.completed.contains(step))

@@ -66,6 +66,8 @@ pub struct Change {
     /// Whether members are restarted to make them check for revoked certificates. `None` leaves it
     /// to the state of the cluster.
     pub restarts_for_revocation: Option<bool>,
+    /// The nodes of each revocation that this apply has performed.
+    pub attempted_revocations: Vec<Vec<NodeKey>>,
     /// `take_over` was removed, so members give up the certificates of the previous tool.
     pub ends_takeover: bool,
     /// A changed setting only takes effect under this provider's units, so adopted members

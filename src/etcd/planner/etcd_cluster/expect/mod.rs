@@ -8,7 +8,8 @@
 //! returns the member list. The first wave starts member 2, and the second waits for it. Its
 //! expected facts have a quorum and a list of the previous nodes, so the third removes member 3.
 //!
-//! An apply observes the hosts instead, so no safety decision depends on these facts.
+//! An apply observes the hosts before each wave instead. Only the rollback of a join, which removes
+//! a learner and stops it, lints its second step on these facts.
 
 mod etcd;
 mod host;

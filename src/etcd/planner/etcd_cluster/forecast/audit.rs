@@ -66,8 +66,8 @@ impl Audit {
     }
 }
 
-/// The plan that is expected after `steps`, and the one after each of its waits, which may have been
-/// over when the hosts were observed. The leader is that of `now`.
+/// The plan that is expected after `steps`, and the one after each of its waits, which may have
+/// been over when the hosts were observed. The leader is that of `now`.
 fn possible_plans(
     run: &Run,
     desired: &Desired,

@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// The facts before the first stage of an update.
-pub(crate) fn of_update(view: &View<Desired>, desired: &Desired) -> Observed {
+pub(super) fn of_update(view: &View<Desired>, desired: &Desired) -> Observed {
     let change = &view.desired.change;
     let mut facts = if change.former_issuer.is_some() || change.ends_takeover {
         view.observed.with_members_in_rotation()
@@ -37,7 +37,11 @@ pub(crate) fn of_update(view: &View<Desired>, desired: &Desired) -> Observed {
             }
         }
     }
-    // The apply queries a former member through the other hosts.
+    with_live_former_members(desired, facts)
+}
+
+/// The apply queries a former member through the other hosts.
+pub(super) fn with_live_former_members(desired: &Desired, mut facts: Observed) -> Observed {
     let listed = ClusterState::new(desired, &facts);
     let live = listed.listed_former().into_iter().filter(|(former, _)| former.is_live);
     let live: Vec<u64> = live.map(|(_, member)| member.id).collect();

@@ -2,7 +2,7 @@
 
 pub(crate) mod audit;
 mod checks;
-pub(crate) mod first_facts;
+mod first_facts;
 pub(crate) mod stages;
 
 use model::{Diagnostic, Severity};
@@ -36,7 +36,7 @@ pub(crate) fn forecast(view: &View<Desired>) -> Forecast {
     let mut updates = move_nodes::Updates::of(&configured);
     let mut reached = None;
     while let Some(update) = &updates.next(reached.take()) {
-        let mut stages = UpdateForecast::of(update);
+        let mut stages = UpdateForecast::of_part(update, &configured.observed);
         if !forecast.diagnostics.has_errors() {
             checks::refuse(update, &stages, &mut forecast.diagnostics);
         }
@@ -57,6 +57,9 @@ pub(crate) fn forecast(view: &View<Desired>) -> Forecast {
             let state = ClusterState::new(&update.desired, &update.observed);
             let joining = view.desired.joining(before);
             forecast.blocked.extend(not_applied_except(before, &state, &joining));
+        }
+        if !stages.blocked.is_empty() {
+            break;
         }
     }
     forecast.consent = announced.iter().filter_map(Step::grant).collect();

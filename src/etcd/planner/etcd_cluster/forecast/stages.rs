@@ -1,5 +1,5 @@
-//! Runs the stages and the waves of one update as an apply would, on [expected](crate::etcd_cluster::expect)
-//! facts instead of observed ones.
+//! Runs the stages and the waves of one update as an apply would, on expected facts instead of
+//! observed ones.
 
 use model::Diagnostic;
 
@@ -48,6 +48,8 @@ pub(crate) struct UpdateForecast {
     pub(crate) facts: Option<Observed>,
     /// The summary of a scale-up and its new nodes, until the first of them joins.
     scale_up: Option<(String, Vec<NodeKey>)>,
+    /// Whether the refresh has observed a quorum.
+    had_quorum: bool,
 }
 
 pub(crate) struct RefusedJoin {
@@ -57,7 +59,13 @@ pub(crate) struct RefusedJoin {
 
 impl UpdateForecast {
     pub(crate) fn of(view: &View<Desired>) -> Self {
-        let mut forecast = Self { scale_up: scale_up(view), ..Self::default() };
+        Self::of_part(view, &view.observed)
+    }
+
+    /// One of the updates of a change that has begun with the facts `first`.
+    pub(super) fn of_part(view: &View<Desired>, first: &Observed) -> Self {
+        let had_quorum = first.with_members_in_rotation().members().is_some();
+        let mut forecast = Self { scale_up: scale_up(view), had_quorum, ..Self::default() };
         let mut stages = stages(&view.desired);
         let mut run = Run::new(Observed::default(), Some(Consent::default()));
         let mut awaits_next_ca = view.desired.change.former_issuer.is_some();
@@ -103,11 +111,20 @@ impl UpdateForecast {
         forecast
     }
 
+    /// All steps that bring a cluster to one configuration, without the stages of a transition.
+    pub(crate) fn single_stage(desired: &Desired, observed: &Observed) -> Plan {
+        let mut run = Run::new(Observed::default(), Some(Consent::default()));
+        let restarts = deferral(&ClusterState::new(desired, observed)).is_none();
+        let stage = desired.with(|next| next.change.restarts_for_revocation = Some(restarts));
+        let facts = first_facts::with_live_former_members(&stage, observed.clone());
+        let mut forecast = Self { had_quorum: facts.members().is_some(), ..Self::default() };
+        forecast.converge(&stage, facts, &mut run)
+    }
+
     /// Takes the waves of one stage, until no step is left.
-    pub(crate) fn converge(&mut self, stage: &Desired, mut facts: Observed, run: &mut Run) -> Plan {
+    fn converge(&mut self, stage: &Desired, mut facts: Observed, run: &mut Run) -> Plan {
         let mut steps = Vec::new();
         let mut previous = Vec::new();
-        let had_quorum = facts.members().is_some();
         let mut waves_left = MAX_WAVES_PER_NODE * (stage.nodes.len() + stage.change.former.len());
         let blocked = loop {
             let plan = match run.forecast(stage, &facts) {
@@ -117,19 +134,22 @@ impl UpdateForecast {
             let wave = with_its_wait(&plan);
             let Some(first) = wave.first() else { break plan.blocked };
             if wave == previous || waves_left == 0 {
+                let first = without_assumed_id(first.clone());
                 let why = format!("\"{first}\" is not expected to have its effect");
                 break vec![Blocker::Unpredictable { why }];
             }
             if let Step::AddLearner { node } = first
                 && let Some(why) = too_few_to_add(&ClusterState::new(stage, &facts))
             {
-                if had_quorum {
+                if self.had_quorum {
                     let node = node.clone();
                     self.refused_join.get_or_insert(RefusedJoin { node, why });
                 } else {
                     // A refusal would keep the apply from restoring the quorum.
-                    let is_removal = |step: &Step| {
-                        matches!(step, Step::RemoveMember { .. }) && step.node() == Some(node)
+                    let is_removal = |step: &Step| match step {
+                        Step::RemoveMember { node: own, .. }
+                        | Step::RetireMember { node: own, .. } => own == node,
+                        _ => false,
                     };
                     steps.truncate(steps.iter().position(is_removal).unwrap_or(steps.len()));
                     let (node, why) = (Location::of(stage, node), Obstacle::Diagnosed(why));

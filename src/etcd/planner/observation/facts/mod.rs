@@ -2,8 +2,8 @@
 //!
 //! A host that did not respond is [`Fact::Unknown`]. On one that did, a value that was not
 //! requested is `None`, a check that was not made is [`CheckResult::NotRun`], and a value that is
-//! not stored is [`Transient`]. Timestamps are Unix time in milliseconds. The JSON of these types is
-//! a stored format.
+//! not stored is [`Transient`]. Timestamps are Unix time in milliseconds. The JSON of these types
+//! is a stored format.
 
 mod check_result;
 mod copies;

@@ -40,13 +40,13 @@ fn later_hops(forecast: &UpdateForecast) -> String {
 fn a_later_upgrade_hop_is_planned_by_the_table() {
     let before = running(3, "3.5.35");
     let forecast = forecast(&before, running(3, "3.7.3"), observed(&before));
-    expect![[r#"
+    expect![[r"
         continue to etcd 3.7.3 once that restart has cleared all members' logs of v2 entries, which it cannot read
         install etcd 3.7.3 on node 1
         install etcd 3.7.3 on node 2
         install etcd 3.7.3 on node 3
         take a snapshot before changing to etcd 3.7.3, and store it on node 1
-        reconfigure and restart nodes 1, 2, 3 one at a time (the leader last) as etcd 3.7.3; the cluster keeps serving, unless another member fails"#]]
+        reconfigure and restart nodes 1, 2, 3 one at a time (the leader last) as etcd 3.7.3; the cluster keeps serving, unless another member fails"]]
     .assert_eq(&later_hops(&forecast));
     assert_eq!(forecast.blocked, []);
 }
@@ -55,14 +55,14 @@ fn a_later_upgrade_hop_is_planned_by_the_table() {
 fn a_later_downgrade_hop_enables_its_downgrade() {
     let before = running(1, "3.7.3");
     let forecast = forecast(&before, running(1, "3.5.35"), observed(&before));
-    expect![[r#"
+    expect![[r"
         continue to etcd 3.5.35 in the same way once all members run the previous version
         install etcd 3.5.35 on node 1
         take a snapshot before changing to etcd 3.5.35, and store it on node 1
         enable the downgrade to etcd 3.5
         write configuration and units on node 1
         restart node 1 as etcd 3.5.35; the cluster is unavailable meanwhile
-        wait until node 1 is healthy"#]]
+        wait until node 1 is healthy"]]
     .assert_eq(&later_hops(&forecast));
 }
 
@@ -226,7 +226,7 @@ fn a_lost_member_is_replaced_after_the_others_have_reconnected() {
     let before = desired(3);
     let (after, facts) = readdressed_and_replaced(&before, &["1", "2"]);
     let forecast = forecast(&before, after, facts);
-    expect![[r#"
+    expect![[r"
         issue the peer certificate of node 1
         issue the server certificate of node 1
         issue the peer certificate of node 2
@@ -247,7 +247,7 @@ fn a_lost_member_is_replaced_after_the_others_have_reconnected() {
         add node 3 as a learner
         start node 3
         promote node 3 when it has caught up
-        reconfigure and restart nodes 1, 2 one at a time (the leader last); the cluster keeps serving, unless another member fails"#]].assert_eq(&forecast.lines.join("\n"));
+        reconfigure and restart nodes 1, 2 one at a time (the leader last); the cluster keeps serving, unless another member fails"]].assert_eq(&forecast.lines.join("\n"));
     assert_eq!(forecast.blocked, []);
 }
 
@@ -292,4 +292,32 @@ fn a_new_peer_port_announces_all_restarts_if_the_apply_first_restores_the_quorum
     assert_eq!(forecast.blocked, []);
     let restarts = forecast.steps.iter().filter(|step| matches!(step, Step::RestartMember { .. }));
     assert_eq!(restarts.count(), 3, "{:?}", forecast.lines);
+}
+
+#[test]
+fn no_working_member_is_retired_if_etcd_would_refuse_its_successor() {
+    let before = at_version(&desired(5), &Version::new(3, 6, 10));
+    let after = before.with(|next| {
+        for (node, last) in [("1", 21), ("2", 22)] {
+            let node = next.nodes.get_mut(&key(node)).expect("a node");
+            node.address = [10, 0, 1, last].into();
+            (node.host, node.advertise) = (node.address.to_string(), node.address.to_string());
+        }
+    });
+    let mut facts = observed(&before);
+    stop(&mut facts, "3");
+    stop(&mut facts, "4");
+    lose(&mut facts, "5");
+    without_quorum(&mut facts);
+    let known = facts.clone();
+    for node in ["1", "2"] {
+        *host_mut(&mut facts, node) = bare(&after, &key(node));
+    }
+    let desired = after.with_previous(&before);
+    let view = View { before: Some(before), known, ..View::of(desired, facts) };
+    let forecast = Desired::forecast(&view);
+    assert!(!forecast.diagnostics.has_errors(), "{:?}", forecast.diagnostics);
+    assert_eq!(forecast.steps[0], "start nodes 3, 4");
+    assert_eq!(forecast.consent, Consent::default(), "{:?}", forecast.steps);
+    assert!(forecast.blocked.concat().contains("cannot join"), "{:?}", forecast.blocked);
 }

@@ -8,9 +8,10 @@ use crate::{
     name::NodeKey,
 };
 
-pub(crate) fn plan(_: &ClusterState<'_>, plan: &mut Draft<'_>) {
+pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let nodes: Vec<NodeKey> = plan.findings().nodes_with(Remedy::Revoke).cloned().collect();
-    if !nodes.is_empty() {
+    // A host whose list cannot be written keeps its drift, and blocks nothing.
+    if !nodes.is_empty() && !state.desired.change.attempted_revocations.contains(&nodes) {
         plan.push(Step::Revoke { nodes });
     }
 }

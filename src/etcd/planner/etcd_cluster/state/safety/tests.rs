@@ -141,7 +141,6 @@ fn a_missing_member_list_is_explained_by_any_member_with_an_error() {
         let known = check_member_list_known(&ClusterState::new(&desired, observed));
         known.expect_err("no member list").to_string()
     };
-    // As in a forecast, whose started members have no list yet.
     assert!(reason(&observed).ends_with("(none is healthy)"));
     "timed out".clone_into(&mut etcd_mut(&mut observed, "2").error);
     assert!(reason(&observed).ends_with("(timed out)"));

@@ -140,3 +140,20 @@ fn the_linter_rejects_unsafe_removals_and_a_bootstrap() {
     "#]]
     .assert_eq(&text.concat());
 }
+
+#[test]
+fn a_revocation_list_that_cannot_be_written_does_not_keep_the_old_members() {
+    use formats::pki::revocation::{list_path, render};
+
+    use crate::etcd_cluster::apply::Run;
+
+    let (desired, mut observed) = (cutover(), joined());
+    let list = fixture::file_mut(&mut observed, "2", &list_path(&desired.name));
+    list.content = Some(render(&[7.into()].into()));
+    let mut run = Run::new(observed.clone(), Some(fixture::plan(&desired, &observed).consent()));
+    let wave = run.next(&desired, &observed).expect("a plan").wave();
+    assert!(matches!(wave[..], [Step::Revoke { .. }]), "{wave:?}");
+    run.complete(&wave[0]);
+    let wave = run.next(&desired, &observed).expect("a plan").wave();
+    assert!(matches!(wave[..], [Step::RemoveOldMember { .. }]), "{wave:?}");
+}
