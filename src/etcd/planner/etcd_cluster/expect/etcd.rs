@@ -8,6 +8,7 @@ use semver::Version;
 
 use super::Expected;
 use crate::{
+    config::address::host_port,
     etcd_cluster::{
         names,
         state::inputs::{
@@ -17,7 +18,7 @@ use crate::{
         step::Step,
     },
     name::NodeKey,
-    observation::facts::{CheckResult, EtcdFact, Fact, MemberFact},
+    observation::facts::{CheckResult, Dial, EtcdFact, Fact, HostFacts, MemberFact, Transient},
     release::version,
 };
 
@@ -110,8 +111,21 @@ impl Expected<'_> {
         }
         for key in nodes {
             self.change_entry(key, |entry| entry.has_served = true);
+            self.forget_refusals(key);
         }
         self.settle_version();
+    }
+
+    /// The ports of a member may have been probed before it listened.
+    fn forget_refusals(&mut self, key: &NodeKey) {
+        let advertise = &self.desired.nodes[key].advertise;
+        let ports = [self.desired.peer_port, self.desired.client_port];
+        let ports = ports.map(|port| host_port(advertise, port));
+        for fact in self.facts.hosts.values_mut() {
+            if let Fact::Known(HostFacts { dials: Transient::Observed(dials), .. }) = fact {
+                dials.retain(|port, dial| *dial != Dial::Refused || !ports.contains(port));
+            }
+        }
     }
 
     /// The answer of a healthy member, as far as any member suggests one.

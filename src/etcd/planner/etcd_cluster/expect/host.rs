@@ -8,6 +8,7 @@ use formats::{
 use super::Expected;
 use crate::{
     etcd_cluster::{
+        findings::{CertificateLevel, has_certificate},
         names,
         render::{
             certificate::{CERTIFICATE_MODE, KEY_MODE, subject},
@@ -25,7 +26,11 @@ use crate::{
             },
         },
         spec::trust::roots_path,
-        state::{inputs::origin::Origin, revocation::required},
+        state::{
+            cluster::ClusterState,
+            inputs::{membership::Standing, origin::Origin},
+            revocation::required,
+        },
     },
     host::{expected::Access, item::Item},
     name::NodeKey,
@@ -65,7 +70,7 @@ impl Expected<'_> {
         let issuer = &self.desired.issuer;
         let fingerprint = issuer.fingerprint.clone().unwrap_or_default();
         let root = CertificateFact { present: true, fingerprint, ..CertificateFact::default() };
-        let is_next_ca = self.desired.is_reissuing() || self.desired.restarts_together();
+        let is_next_ca = self.uses_next_ca();
         let paths =
             Role::ALL.map(|role| self.desired.certificate_stem(key, role.as_str()) + ".crt");
         self.on_host(key, |host| {
@@ -112,6 +117,29 @@ impl Expected<'_> {
     }
 
     pub(super) fn issue(&mut self, key: &NodeKey, role: Role) {
+        let could_be_queried = can_be_queried(&self.state(), key);
+        self.install_certificate(key, role);
+        // etcd reads its certificates at each handshake, and its roots only when it starts.
+        let state = self.state();
+        let is_running = state.unit(key).is_some_and(UnitFact::is_active)
+            && matches!(state.standing(key), Standing::Voter(_))
+            && state.has_data(key);
+        if is_running
+            && state.member(key).is_none()
+            && !could_be_queried
+            && can_be_queried(&state, key)
+            && !self.uses_next_ca()
+        {
+            self.serve(std::slice::from_ref(key));
+        }
+    }
+
+    /// Whether this is a stage of a CA rotation whose certificates some members may reject.
+    fn uses_next_ca(&self) -> bool {
+        self.desired.is_reissuing() || self.desired.restarts_together()
+    }
+
+    fn install_certificate(&mut self, key: &NodeKey, role: Role) {
         let current = running_config(&self.state(), key);
         let revoked = self.facts.revoked();
         let path = current.certificate_stem(key, role.as_str()) + ".crt";
@@ -315,4 +343,10 @@ impl Expected<'_> {
             }
         });
     }
+}
+
+/// Whether the helper and the member have the certificates for a connection.
+fn can_be_queried(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+    let is_loadable = |role| has_certificate(state, key, role, CertificateLevel::Loadable);
+    is_loadable(Role::Server) && is_loadable(Role::Client)
 }
