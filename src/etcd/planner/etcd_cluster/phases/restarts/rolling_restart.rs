@@ -90,14 +90,26 @@ fn is_stale_learner(state: &ClusterState<'_>, findings: &Findings<'_>, key: &Nod
     matches!(state.standing(key), Standing::Learner(_)) && findings.needs_restart(key)
 }
 
-/// Disrupts the members one at a time: unhealthy members first, and the leader last.
+/// Disrupts the members one at a time: unhealthy members first, then one whose peer URL has already
+/// changed, and the leader last.
 fn one_at_a_time(state: &ClusterState<'_>, mut nodes: Vec<&NodeKey>, plan: &mut Draft<'_>) {
-    nodes.sort_by_key(|key| (state.leads(key), state.is_healthy(key), *key));
+    nodes.sort_by_key(|key| {
+        let has_begun = is_listed_at_new_url(state, key);
+        (state.leads(key) && !has_begun, state.is_healthy(key), !has_begun, *key)
+    });
     for key in nodes {
         if let Err(blocker) = disrupt(state, key, plan) {
             plan.block(blocker);
         }
     }
+}
+
+fn is_listed_at_new_url(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+    let former = state.desired.change.former_places.get(key);
+    matches!(
+        (state.standing(key), former),
+        (Standing::Voter(member), Some(former)) if !member.peer_urls.contains(&former.peer_url)
+    )
 }
 
 fn disrupt(state: &ClusterState<'_>, key: &NodeKey, plan: &mut Draft<'_>) -> Result<(), Blocker> {
