@@ -83,24 +83,11 @@ fn kind(result: Result<Vec<Outcome>, Failed>) -> Kind {
 }
 
 fn recorded(host: &TestHost, path: &str) -> (String, String) {
-    let fact = observed(host, path);
-    (fact.sha256, fact.recorded_sha256)
-}
-
-fn observed(host: &TestHost, path: &str) -> crate::proto::FileFact {
     let query = crate::proto::FileQuery { path: path.to_owned(), content: false };
     let request = ObserveRequest { files: vec![query], ..ObserveRequest::default() };
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let observed = runtime.block_on(observe::observe(host.root(), request)).expect("facts");
-    observed.files[0].clone()
-}
-
-#[test]
-fn a_data_directory_is_observed_with_the_size_of_its_database() {
-    let (host, path) = (TestHost::new(), "/var/lib/etcd/a");
-    put(&host, "etcd_cluster/a", vec![directory(path, false, true)]).expect("created");
-    host.write(&format!("{path}/member/snap/db"), "12345");
-    assert_eq!(observed(&host, path).database_bytes, 5);
+    (observed.files[0].sha256.clone(), observed.files[0].recorded_sha256.clone())
 }
 
 #[test]

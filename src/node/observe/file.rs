@@ -1,8 +1,9 @@
 //! Facts about files, directories and links.
 
-use std::{fs, os::unix::fs::MetadataExt};
+use std::{fs, io, os::unix::fs::MetadataExt, path::Path};
 
 use formats::backup::Secrets;
+use store::database::Database;
 
 use crate::{
     failure::Failed,
@@ -89,8 +90,7 @@ pub(super) fn fact(
                 .and_then(|tree| tree.first_misowned_path())
                 .map(|below| format!("{}/{}", query.path, below.display()))
                 .unwrap_or_default();
-            let database = fs::symlink_metadata(path.join("member/snap/db"));
-            fact.database_bytes = database.map_or(0, |database| database.len());
+            fact.database_bytes = database_bytes(&path).unwrap_or_default();
         }
         Kind::Directory
     } else if found.is_symlink() {
@@ -102,4 +102,10 @@ pub(super) fn fact(
     };
     fact.kind = kind.into();
     Ok(fact)
+}
+
+/// The size of the database in a data directory, as etcd compares it with the quota. The file is up
+/// to 16 MiB larger.
+fn database_bytes(directory: &Path) -> io::Result<u64> {
+    Ok(Database::new(bounded::open(&directory.join("member/snap/db"))?)?.size_bytes())
 }

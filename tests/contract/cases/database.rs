@@ -86,6 +86,12 @@ async fn maintenance(site: &Site<'_>, out: &mut Transcript) {
     let full =
         until(async || site.member(1, local(1)).await, |found| !found.alarms.is_empty()).await;
     out.show("a full database: alarm, history, large, healthy", &full, space);
+    let directory = host::proto::FileQuery { path: data(1), content: false };
+    out.show(
+        "large, according to its data directory",
+        &call!(site, 1 => observe(ObserveRequest { files: [directory] })),
+        |found| found.files[0].database_bytes.cast_signed() > LARGE_BYTES,
+    );
     for situation in ["with history", "again"] {
         out.show(
             situation,

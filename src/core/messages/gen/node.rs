@@ -1311,7 +1311,7 @@ pub struct FileFact {
         ::prost::alloc::string::String,
         ::prost::alloc::string::String,
     >,
-    /// For a managed data directory, the size of the etcd database file in it; 0 if there is none.
+    /// For a managed data directory, the size of the etcd database in it; 0 if none can be read.
     #[prost(uint64, tag = "18")]
     pub database_bytes: u64,
 }

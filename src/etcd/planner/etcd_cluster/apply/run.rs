@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use formats::etcd::alarm::Alarm;
 use model::Diagnostic;
 
 use crate::{
@@ -20,7 +21,7 @@ use crate::{
             cluster::ClusterState,
             hosts::{machines::wrong_machine, unmanaged::forgotten},
             revocation::awaits_restart,
-            status::status,
+            status::{raised, status},
         },
         step::Step,
     },
@@ -52,6 +53,13 @@ pub fn transient_fault(
 /// next plan rejoins it, so nothing should wait for it.
 pub fn awaits_rejoin(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     state.desired.trust != Trust::PreviousTool && state.absent().contains(&key)
+}
+
+/// Why an apply stops before a step that its plan could not know without quorum.
+fn revealed(state: &ClusterState<'_>, step: &Step) -> String {
+    let is_full = raised(state).iter().any(|(_, alarm)| *alarm == Alarm::NoSpace);
+    let alarm = if is_full { ". The NOSPACE alarm is raised, so writes still fail" } else { "" };
+    format!("the quorum is back, and has revealed work that no plan could see: {step}{alarm}")
 }
 
 /// A change in progress.
@@ -280,9 +288,7 @@ impl Run {
             let grant = step.grant().and_then(|needed| announced.grant(&needed.disruption));
             let Some(promised) = grant.map(|grant| grant.tolerance) else {
                 let why = if self.was_planned_without_quorum && observed.members().is_some() {
-                    format!(
-                        "the quorum is back, and has revealed work that no plan could see: {step}"
-                    )
+                    revealed(&ClusterState::new(desired, observed), step)
                 } else {
                     format!("the cluster changed since the plan, which did not announce \"{step}\"")
                 };

@@ -37,6 +37,9 @@ pub(crate) fn without_assumed_id(mut step: Step) -> Step {
 
 pub(crate) fn without_member_id(mut step: Step) -> Step {
     member_id(&mut step).map(Option::take);
+    if let Step::RetireMember { member_id, .. } = &mut step {
+        *member_id = 0;
+    }
     step
 }
 
@@ -109,7 +112,13 @@ impl Expected<'_> {
             };
             self.on_host(key, |host| host.etcd = Some(answer));
         }
+        let former = self.desired.change.former.iter();
+        let leaving: Vec<u64> = former.filter_map(|one| self.leaving_member(&one.key)).collect();
+        let is_listed = |id: &&u64| members.iter().any(|one| one.id == **id && !one.is_learner);
         for key in nodes {
+            self.on_host(key, |host| {
+                host.healthy_remote_voters.extend(leaving.iter().filter(is_listed));
+            });
             self.change_entry(key, |entry| entry.has_served = true);
             self.forget_refusals(key);
         }
@@ -186,10 +195,17 @@ impl Expected<'_> {
         }
         for former in &change.former {
             if members.iter().all(|member| !member.peer_urls.contains(&former.peer_url)) {
-                members.push(self.voter(&former.key, former.peer_url.clone(), unused_id(&members)));
+                let id = self.leaving_member(&former.key).unwrap_or_else(|| unused_id(&members));
+                members.push(self.voter(&former.key, former.peer_url.clone(), id));
             }
         }
         members
+    }
+
+    /// The ID of a removed node's member, if the refresh has found it running.
+    fn leaving_member(&self, key: &NodeKey) -> Option<u64> {
+        let answer = self.facts.member(key).filter(|_| !self.desired.nodes.contains_key(key));
+        answer.map(|etcd| etcd.member_id)
     }
 
     fn voter(&self, key: &NodeKey, peer_url: String, id: u64) -> MemberFact {

@@ -43,8 +43,9 @@ fn warn_assumed_members(view: &View<Desired>, steps: &[Step], diagnostics: &mut 
         diagnostics.warning(
             Path::NONE,
             format!("Cluster {}: the plan assumes its member list and alarms", view.desired.name),
-            "No member with quorum has reported them. If the restored quorum reveals further \
-             disruptive work, the apply stops before it, and the next plan lists it.",
+            "No member has quorum to report them, so the plan assumes that the members are those \
+             of the last apply, and that no alarm is raised. If the restored quorum shows \
+             otherwise, the apply takes further steps, but stops before a disruptive one.",
         );
     }
 }

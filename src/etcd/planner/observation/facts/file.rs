@@ -54,7 +54,7 @@ pub struct FileFact {
     /// there is none, and in facts from older versions.
     #[serde(default, rename = "stranger")]
     pub misowned_path: String,
-    /// The size of the database file in a data directory, which a stopped member cannot report.
+    /// The size of the database in a data directory, which a stopped member cannot report.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub database_bytes: Option<u64>,
     /// Target of a link.

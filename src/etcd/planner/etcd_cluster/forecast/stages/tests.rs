@@ -5,8 +5,8 @@ use super::*;
 use crate::{
     etcd_cluster::{
         fixture::{
-            bare, crash_loop, desired, host_mut, id, key, lose, lose_data, observed, plan, silence,
-            stop, without_quorum,
+            bare, crash_loop, desired, host_mut, id, key, lose, lose_data, observed, plan, relist,
+            silence, stop, without_quorum,
         },
         phases::transitions::change_version::at_version,
         spec::restore::Restore,
@@ -320,4 +320,29 @@ fn no_working_member_is_retired_if_etcd_would_refuse_its_successor() {
     assert_eq!(forecast.steps[0], "start nodes 3, 4");
     assert_eq!(forecast.consent, Consent::default(), "{:?}", forecast.steps);
     assert!(forecast.blocked.concat().contains("cannot join"), "{:?}", forecast.blocked);
+}
+
+#[test]
+fn a_leaving_member_that_runs_counts_once_the_quorum_is_back() {
+    let before = desired(5);
+    let mut facts = observed(&before);
+    for node in ["1", "2", "3"] {
+        stop(&mut facts, node);
+    }
+    without_quorum(&mut facts);
+    let lines = forecast(&before, desired(3), facts).lines.join("\n");
+    assert!(lines.contains("has 4 members and tolerates 1 failure"), "{lines}");
+}
+
+#[test]
+fn a_member_whose_peer_url_has_changed_restarts_before_the_next_url_changes() {
+    let before = desired(3);
+    let mut facts = observed(&before);
+    relist(&mut facts, |members| members[2].peer_urls = vec!["https://10.0.1.13:2390".to_owned()]);
+    let steps = forecast(&before, before.with(|next| next.peer_port = 2390), facts).steps;
+    let first = steps.iter().find(|step| step.needs_consent());
+    assert!(
+        matches!(first, Some(Step::RestartMember { node, .. }) if *node == key("3")),
+        "{steps:?}"
+    );
 }
