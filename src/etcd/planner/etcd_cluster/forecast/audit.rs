@@ -57,7 +57,14 @@ impl Audit {
         for steps in [after.clone(), with_its_wait(&last)] {
             expected.extend(possible_plans(run, desired, steps, before.clone(), facts));
         }
-        if expected.iter().any(|plan| comparable(plan) == observed) {
+        // While only some members are back, the steps that wait for the others are missing.
+        let is_partial = !next_wait(plan).is_empty();
+        let agrees = |expected: &Plan| {
+            let expected = comparable(expected);
+            expected == observed
+                || is_partial && observed.iter().all(|step| expected.contains(step))
+        };
+        if expected.iter().any(agrees) {
             return None;
         }
         let expected = expected.pop()?;
@@ -85,15 +92,19 @@ fn possible_plans(
             steps: Vec::new(),
             blocked: vec![Blocker::Unpredictable { why: refusal.cause }],
         });
-        // The first step that ends a wave, if it is a wait.
-        let wait = plan.steps.iter().find(|step| step.ends_wave()).cloned();
-        let wait = Vec::from_iter(wait);
+        let wait = next_wait(&plan);
         plans.push(plan);
-        if !is_wait(&wait) || wait == steps {
+        if wait.is_empty() || wait == steps {
             return plans;
         }
         steps = wait;
     }
+}
+
+/// The first step that ends a wave, if it is a wait.
+fn next_wait(plan: &Plan) -> Vec<Step> {
+    let step = plan.steps.iter().find(|step| step.ends_wave());
+    step.filter(|step| matches!(step, Step::AwaitHealthy { .. })).cloned().into_iter().collect()
 }
 
 fn comparable(plan: &Plan) -> Vec<Step> {
