@@ -62,7 +62,7 @@ impl UpdateForecast {
         Self::of_part(view, &view.observed)
     }
 
-    /// One of the updates of a change that has begun with the facts `first`.
+    /// One of the updates of a change that started with the facts `first`.
     pub(super) fn of_part(view: &View<Desired>, first: &Observed) -> Self {
         let had_quorum = first.with_members_in_rotation().members().is_some();
         let mut forecast = Self { scale_up: scale_up(view), had_quorum, ..Self::default() };

@@ -94,8 +94,8 @@ fn is_stale_learner(state: &ClusterState<'_>, findings: &Findings<'_>, key: &Nod
 /// changed, and the leader last.
 fn one_at_a_time(state: &ClusterState<'_>, mut nodes: Vec<&NodeKey>, plan: &mut Draft<'_>) {
     nodes.sort_by_key(|key| {
-        let has_begun = is_listed_at_new_url(state, key);
-        (state.leads(key) && !has_begun, state.is_healthy(key), !has_begun, *key)
+        let is_updated = is_listed_at_new_url(state, key);
+        (state.leads(key) && !is_updated, state.is_healthy(key), !is_updated, *key)
     });
     for key in nodes {
         if let Err(blocker) = disrupt(state, key, plan) {
