@@ -224,6 +224,14 @@ impl Observed {
         self.hosts.get(key).and_then(Fact::known)
     }
 
+    /// Mutable access to the facts of the observed nodes.
+    pub(crate) fn hosts_mut(&mut self) -> impl Iterator<Item = (&NodeKey, &mut HostFacts)> {
+        self.hosts.iter_mut().filter_map(|(key, fact)| match fact {
+            Fact::Known(host) => Some((key, host)),
+            Fact::Unknown(_) => None,
+        })
+    }
+
     /// Whether all hosts were observed and none has the resource.
     pub fn is_gone(&self) -> bool {
         let mut hosts = self.hosts.values();

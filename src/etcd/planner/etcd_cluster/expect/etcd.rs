@@ -250,12 +250,10 @@ impl Expected<'_> {
 
     pub(super) fn remove_member(&mut self, id: Option<u64>) {
         self.change_list(|list| list.retain(|member| Some(member.id) != id));
-        for fact in self.facts.hosts.values_mut() {
-            if let Fact::Known(host) = fact {
-                host.etcd.take_if(|etcd| Some(etcd.member_id) == id);
-                host.old_members.retain(|_, etcd| Some(etcd.member_id) != id);
-                host.healthy_remote_voters.retain(|voter| Some(*voter) != id);
-            }
+        for (_, host) in self.facts.hosts_mut() {
+            host.etcd.take_if(|etcd| Some(etcd.member_id) == id);
+            host.old_members.retain(|_, etcd| Some(etcd.member_id) != id);
+            host.healthy_remote_voters.retain(|voter| Some(*voter) != id);
         }
     }
 
@@ -301,11 +299,9 @@ impl Expected<'_> {
             let url = self.desired.peer_url(&self.desired.nodes[key]);
             members.push(self.voter(key, url, unused_id(&members)));
         }
-        for fact in self.facts.hosts.values_mut() {
-            if let Fact::Known(host) = fact {
-                host.etcd = None;
-                host.healthy_remote_voters.clear();
-            }
+        for (_, host) in self.facts.hosts_mut() {
+            host.etcd = None;
+            host.healthy_remote_voters.clear();
         }
         for key in nodes {
             let members = members.clone();

@@ -21,9 +21,7 @@ use crate::{
             notes::Note,
             revocation::revocation_list,
             running::running_config,
-            token_key::{
-                TokenKeyAction, token_key_action, {self},
-            },
+            token_key::{self, TokenKeyAction, token_key_action},
         },
         spec::trust::roots_path,
         state::{

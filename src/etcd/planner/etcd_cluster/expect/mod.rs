@@ -192,10 +192,8 @@ impl<'a> Expected<'a> {
 
     /// Orders the times of files and starts like the steps.
     fn advance_clocks(&mut self) {
-        for fact in self.facts.hosts.values_mut() {
-            if let Fact::Known(host) = fact {
-                host.now_ms += 1;
-            }
+        for (_, host) in self.facts.hosts_mut() {
+            host.now_ms += 1;
         }
     }
 }

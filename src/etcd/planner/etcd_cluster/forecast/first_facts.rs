@@ -45,7 +45,7 @@ pub(super) fn with_live_former_members(desired: &Desired, mut facts: Observed) -
     let listed = ClusterState::new(desired, &facts);
     let live = listed.listed_former().into_iter().filter(|(former, _)| former.is_live);
     let live: Vec<u64> = live.map(|(_, member)| member.id).collect();
-    for host in hosts(&mut facts).map(|(_, host)| host) {
+    for (_, host) in facts.hosts_mut() {
         host.healthy_remote_voters.extend(&live);
     }
     facts
@@ -53,7 +53,7 @@ pub(super) fn with_live_former_members(desired: &Desired, mut facts: Observed) -
 
 /// The facts for the first stage of a CA rotation that uses the next CA.
 pub(super) fn with_next_ca(desired: &Desired, mut facts: Observed) -> Observed {
-    for (key, host) in hosts(&mut facts) {
+    for (key, host) in facts.hosts_mut() {
         if desired.restarts_together() {
             // The members reject a client of that CA.
             host.etcd = None;
@@ -86,11 +86,4 @@ fn verify_against_other_ca(desired: &Desired, key: &NodeKey, host: &mut HostFact
             };
         }
     }
-}
-
-fn hosts(facts: &mut Observed) -> impl Iterator<Item = (&NodeKey, &mut HostFacts)> {
-    facts.hosts.iter_mut().filter_map(|(key, fact)| match fact {
-        Fact::Known(host) => Some((key, host)),
-        Fact::Unknown(_) => None,
-    })
 }

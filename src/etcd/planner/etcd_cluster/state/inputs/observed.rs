@@ -179,11 +179,7 @@ impl Observed {
     }
 
     pub(crate) fn responses_mut(&mut self) -> impl Iterator<Item = &mut EtcdFact> {
-        let hosts = self.hosts.values_mut().filter_map(|fact| match fact {
-            Fact::Known(host) => Some(host),
-            Fact::Unknown(_) => None,
-        });
-        hosts.flat_map(|host| {
+        self.hosts_mut().flat_map(|(_, host)| {
             let own = host.etcd.iter_mut().chain(&mut host.etcd_in_rotation);
             own.chain(host.old_members.values_mut())
         })
