@@ -3,7 +3,10 @@
 
 use std::{collections::BTreeSet, io, path::Path, time::Duration};
 
-use formats::backup::{Job, Manifest, Secrets, access::Rules};
+use formats::{
+    backup::{Job, Manifest, Secrets, access::Rules},
+    etcd::member::DATABASE,
+};
 use store::database::Database;
 
 use super::{
@@ -28,7 +31,7 @@ const MAX_SAVED_BYTES: u64 = 4 << 20;
 
 /// A running member may reuse a page while it is read, so two readings must agree.
 fn read_member_rules(directory: &Path) -> io::Result<Rules> {
-    let read = || Database::new(bounded::open(&directory.join("member/snap/db"))?)?.rules();
+    let read = || Database::new(bounded::open(&directory.join(DATABASE))?)?.rules();
     let mut last = read();
     for _ in 0..ATTEMPTS {
         match (last, read()) {

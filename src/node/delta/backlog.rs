@@ -6,6 +6,7 @@
 
 use std::{io, ops::ControlFlow, path::Path};
 
+use formats::etcd::member::DATABASE;
 use store::database::{
     Database,
     mvcc::{KEYS, compacted_revision, revision_of},
@@ -48,7 +49,7 @@ impl Backlog {
     /// Measures the changes since revision `from` in the data directory of a member that has
     /// reached `to`. It takes no lock, reads at most about the limit, and blocks.
     pub fn measure(data_directory: &Path, from: i64, to: i64) -> io::Result<Self> {
-        let database = Database::new(bounded::open(&data_directory.join("member/snap/db"))?)?;
+        let database = Database::new(bounded::open(&data_directory.join(DATABASE))?)?;
         let compacted = compacted_revision(&database)?;
         if compacted > from {
             return Ok(Self::Gap(Gap::Compacted(compacted)));

@@ -4,6 +4,7 @@
 use std::fs::TryLockError;
 
 use etcd_client::{Member, MemberAddOptions};
+use formats::etcd::member::DATABASE;
 use tokio::time::timeout;
 
 use crate::{
@@ -182,7 +183,7 @@ fn check_unused(root: &Root, owner: &str, path: &str) -> Result<(), Failed> {
     if Ledger::load(root)?.ownership(path, owner) != Ownership::Unknown {
         return Err(Failed::invalid(path, format!("{path} is managed")));
     }
-    let database = bounded::open(&root.checked_path(path)?.join("member/snap/db"));
+    let database = bounded::open(&root.checked_path(path)?.join(DATABASE));
     if database.is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock))) {
         let message = format!("an etcd is running on {path}");
         return Err(Failed::new(Kind::Conflict, path, message).hint("Stop it, and apply again."));

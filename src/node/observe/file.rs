@@ -2,7 +2,7 @@
 
 use std::{fs, io, os::unix::fs::MetadataExt, path::Path};
 
-use formats::backup::Secrets;
+use formats::{backup::Secrets, etcd::member::DATABASE};
 use store::database::Database;
 
 use crate::{
@@ -107,5 +107,5 @@ pub(super) fn fact(
 /// The size of the database in a data directory, as etcd compares it with the quota. The file is up
 /// to 16 MiB larger.
 fn database_bytes(directory: &Path) -> io::Result<u64> {
-    Ok(Database::new(bounded::open(&directory.join("member/snap/db"))?)?.size_bytes())
+    Ok(Database::new(bounded::open(&directory.join(DATABASE))?)?.size_bytes())
 }

@@ -10,6 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use formats::etcd::member::DATABASE;
 use memchr::memmem;
 
 /// A snapshot or a segment of the log is far smaller.
@@ -26,7 +27,7 @@ pub(super) fn are_stored(process: &Path) -> bool {
     let descriptors = fs::read_dir(process.join("fd")).into_iter().flatten().flatten();
     let mut files = descriptors.filter_map(|entry| fs::read_link(entry.path()).ok());
     files.any(|path| match path.parent() {
-        Some(directory) if path.ends_with("member/snap/db") => {
+        Some(directory) if path.ends_with(DATABASE) => {
             newest_snapshot(directory).is_some_and(|path| contains(&path, has_node))
         }
         _ => path.extension().is_some_and(|end| end == "wal") && contains(&path, has_write),

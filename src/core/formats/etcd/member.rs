@@ -5,6 +5,9 @@ use crate::{etcd::configuration::Configuration, name::Name, pki::role::server_na
 /// The parent of the members' default data directories.
 pub const HOME: &str = "/var/lib/etcd";
 
+/// The database, relative to a data directory.
+pub const DATABASE: &str = "member/snap/db";
+
 /// The cluster's owner name in the ledger.
 pub fn owner(cluster: &Name) -> String {
     format!("etcd_cluster/{cluster}")

@@ -10,9 +10,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use formats::etcd::member::DATABASE;
 use store::database::Database;
 
-use super::DATABASE;
 use crate::{
     failure::Failed,
     files::{atomic, bounded, root::Root},

@@ -13,6 +13,7 @@ use std::{
     path::Path,
 };
 
+use formats::etcd::member::DATABASE;
 use store::database::{Database, Summary};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -28,7 +29,6 @@ use crate::{
     },
 };
 
-const DATABASE: &str = "member/snap/db";
 const ATTEMPTS: usize = 20;
 const MAX_SET_ASIDE: usize = 10;
 const CHUNK_BYTES: u64 = 256 << 10;
