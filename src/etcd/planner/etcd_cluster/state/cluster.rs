@@ -2,10 +2,10 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    sync::{Arc, OnceLock},
 };
 
-use formats::etcd::quorum::Quorum;
+use formats::{etcd::quorum::Quorum, pki::serial::Serial};
 use semver::Version;
 
 use crate::{
@@ -48,6 +48,8 @@ pub struct ClusterState<'a> {
     quorum: Quorum,
     voters: Voters,
     format_change: Option<Step>,
+    /// The serial numbers that every revocation list must have, once a node has asked for them.
+    pub(super) required_revocations: OnceLock<BTreeSet<Serial>>,
 }
 
 impl<'a> ClusterState<'a> {
@@ -95,6 +97,7 @@ impl<'a> ClusterState<'a> {
             quorum: Quorum::of(voters.unwrap_or(desired.nodes.len()).max(1)),
             voters: Voters::observed(desired, observed),
             format_change: change_format(desired, observed),
+            required_revocations: OnceLock::new(),
         }
     }
 

@@ -81,8 +81,8 @@ pub fn required(state: &ClusterState<'_>) -> BTreeSet<Serial> {
 pub(crate) fn is_behind(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     let list = state.host(key).and_then(|host| host.files.get(&list_path(&state.desired.name)));
     let listed = list.and_then(|file| file.content.as_deref()).map(parse);
-    state.desired.checks_revocation
-        && listed.is_some_and(|listed| !listed.is_superset(&required(state)))
+    let required = || state.required_revocations.get_or_init(|| required(state));
+    state.desired.checks_revocation && listed.is_some_and(|listed| !listed.is_superset(required()))
 }
 
 /// Whether the running member of a node was started before its configuration named the CRL.

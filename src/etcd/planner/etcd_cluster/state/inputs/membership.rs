@@ -99,7 +99,8 @@ fn members_without_node<'a>(desired: &Desired, observed: &'a Observed) -> Vec<&'
         .flatten()
         .filter(|member| {
             let mut nodes = desired.nodes.keys();
-            !is_former(desired, member)
+            !is_of_node(desired, member)
+                && !is_former(desired, member)
                 && !nodes.any(|key| belongs_to_node(desired, observed, key, member))
         })
         .collect()
