@@ -188,13 +188,7 @@ impl Run {
         observed: &Observed,
         may_compact: bool,
     ) -> Result<Plan, Diagnostic> {
-        let desired = &remaining_after(desired, &self.completed).with(|next| {
-            let revocations = self.completed.iter().filter_map(|step| match step {
-                Step::Revoke { nodes } => Some(nodes.clone()),
-                _ => None,
-            });
-            next.change.attempted_revocations.extend(revocations);
-        });
+        let desired = &remaining_after(desired, &self.completed);
         // Every deletion adds history, which must not stop other repairs.
         let observed = &mut observed.clone();
         for etcd in observed.responses_mut() {

@@ -14,12 +14,11 @@ use crate::{
             certificate::{CERTIFICATE_MODE, KEY_MODE, subject},
             files::InitialState,
             install::{
-                before_takeover, data, kept_copies, next_disks, ownership_transfer, prepared,
-                remove_borrowed_client, skip_old_member_data_dir, to_start, written,
+                before_takeover, data, kept_copies, ownership_transfer, to_prepare, to_start,
+                to_take_over, written,
             },
             layout::{Part, TIMERS, idle_timers, layout, units, user},
             notes::Note,
-            revocation::revocation_list,
             running::running_config,
             token_key::{self, TokenKeyAction, token_key_action},
         },
@@ -41,13 +40,9 @@ const NEW: &str = "new";
 
 impl Expected<'_> {
     pub(super) fn prepare(&mut self, key: &NodeKey) {
-        let state = self.state();
+        let state = self.before.clone();
         let current = running_config(&state, key);
-        let mut items = prepared(&current, key, "");
-        skip_old_member_data_dir(&current, &self.facts, key, &mut items);
-        items.extend(revocation_list(&state, key));
-        items.extend(next_disks(&state, key));
-        self.install(key, items);
+        self.install(key, to_prepare(&state, key, ""));
         self.trust_issuer(key);
         self.note(key, Note::Nothing);
 
@@ -90,7 +85,7 @@ impl Expected<'_> {
         let former = desired.change.former_version.as_ref();
         let former = former.filter(|_| version != desired.version.to_string());
         let (owner, unit) = (self.owner(), names::unit(&desired.name, key));
-        let is_running = !self.state().runs_other_version(key);
+        let is_running = !self.before.runs_other_version(key);
         self.on_host(key, |host| {
             let etcd = format!("{}/etcd", names::binaries(&desired.version));
             // From the same archive, the binary is the one that a member of this version runs.
@@ -115,19 +110,14 @@ impl Expected<'_> {
     }
 
     pub(super) fn issue(&mut self, key: &NodeKey, role: Role) {
-        let could_be_queried = can_be_queried(&self.state(), key);
+        let is_hidden = self.facts.member(key).is_none()
+            && self.before.unit(key).is_some_and(UnitFact::is_active)
+            && matches!(self.before.standing(key), Standing::Voter(_))
+            && self.before.has_data(key)
+            && !can_be_queried(&self.before, key);
         self.install_certificate(key, role);
         // etcd reads its certificates at each handshake, and its roots only when it starts.
-        let state = self.state();
-        let is_running = state.unit(key).is_some_and(UnitFact::is_active)
-            && matches!(state.standing(key), Standing::Voter(_))
-            && state.has_data(key);
-        if is_running
-            && state.member(key).is_none()
-            && !could_be_queried
-            && can_be_queried(&state, key)
-            && !self.uses_next_ca()
-        {
+        if is_hidden && !self.uses_next_ca() && can_be_queried(&self.state(), key) {
             self.serve(std::slice::from_ref(key));
         }
     }
@@ -138,7 +128,7 @@ impl Expected<'_> {
     }
 
     fn install_certificate(&mut self, key: &NodeKey, role: Role) {
-        let current = running_config(&self.state(), key);
+        let current = running_config(&self.before, key);
         let revoked = self.facts.revoked();
         let path = current.certificate_stem(key, role.as_str()) + ".crt";
         let number = self.facts.holdings.iter().count().try_into().unwrap_or_default();
@@ -194,7 +184,7 @@ impl Expected<'_> {
     }
 
     pub(super) fn revoke(&mut self, nodes: &[NodeKey]) {
-        let (cluster, serials) = (self.desired.name.clone(), required(&self.state()));
+        let (cluster, serials) = (self.desired.name.clone(), required(&self.before));
         let list = Item::Revocations { cluster, serials, is_provisional: false };
         for key in nodes {
             self.install(key, [list.clone()]);
@@ -204,7 +194,7 @@ impl Expected<'_> {
     pub(super) fn keep_certificates(&mut self, key: &NodeKey) {
         let desired = self.desired;
         let found = || Origin::find(desired, key, self.facts.host(key)?).ok();
-        let Some(origin) = Origin::of_copies(&self.state(), key).or_else(found) else { return };
+        let Some(origin) = Origin::of_copies(&self.before, key).or_else(found) else { return };
         let unit = origin.unit.clone();
         self.install(key, before_takeover(desired));
         self.on_host(key, |host| {
@@ -226,20 +216,15 @@ impl Expected<'_> {
         let is_up = self.facts.host(key).is_some_and(|host| {
             host.process(&unit).is_some() || host.units.get(&unit).is_some_and(UnitFact::is_up)
         });
-        if (is_up || self.state().is_up(key)) && self.facts.member(key).is_none() {
+        if (is_up || self.before.is_up(key)) && self.facts.member(key).is_none() {
             self.serve(std::slice::from_ref(key));
         }
     }
 
     pub(super) fn take_over(&mut self, key: &NodeKey) {
-        let desired = self.desired;
         self.keep_certificates(key);
         self.note(key, Note::TakenOver);
-        let mut items = prepared(desired, key, "");
-        items.extend(revocation_list(&self.state(), key));
-        items.extend(remove_borrowed_client(desired, key));
-        items.extend(written(desired, key, InitialState::Existing));
-        self.install(key, items);
+        self.install(key, to_take_over(&self.before, key, ""));
         self.trust_issuer(key);
         self.on_host(key, |host| {
             host.port_conflicts.clear();
@@ -249,7 +234,7 @@ impl Expected<'_> {
     }
 
     pub(super) fn start(&mut self, key: &NodeKey) {
-        self.install(key, to_start(&self.state(), key));
+        self.install(key, to_start(&self.before, key));
         self.note(key, Note::Started);
         self.start_process(key);
     }
@@ -321,7 +306,7 @@ impl Expected<'_> {
         self.stop(key);
         self.set_data_aside(key);
         self.install(key, data(&located, key));
-        self.install(key, written(&running_config(&self.state(), key), key, self.phase()));
+        self.install(key, written(&running_config(&self.before, key), key, self.phase()));
         self.set_enabled(key, UnitFileState::Enabled);
         self.fill_data_directory(key);
         self.note(key, self.restored());

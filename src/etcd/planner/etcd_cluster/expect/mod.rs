@@ -1,4 +1,4 @@
-//! The facts that are expected after a step.
+//! The facts that are expected after a wave of steps.
 //!
 //! A plan must announce steps that an apply will only find after earlier ones. So the forecast runs
 //! the apply's loop, and calls [`expect`] where the apply would observe the hosts. The phases see
@@ -40,18 +40,22 @@ use crate::{
     },
 };
 
-/// Facts while the effects of one step are added to them.
+/// Facts while the effects of one wave are added to them.
 struct Expected<'a> {
     desired: &'a Desired,
+    /// The state before the wave. An apply renders the files of all its steps from that.
+    before: ClusterState<'a>,
     facts: Observed,
 }
 
-/// The facts once `step` towards `desired` has succeeded, and nothing else has happened.
-pub(crate) fn expect(desired: &Desired, step: &Step, facts: Observed) -> Observed {
-    let mut expected = Expected { desired, facts };
-    expected.advance_clocks();
-    expected.record_peer_url(step);
-    expected.perform(step);
+/// The facts once a `wave` towards `desired` has succeeded, and nothing else has happened.
+pub(crate) fn expect(desired: &Desired, wave: &[Step], facts: Observed) -> Observed {
+    let mut expected = Expected { desired, before: ClusterState::new(desired, &facts), facts };
+    for step in wave {
+        expected.advance_clocks();
+        expected.record_peer_url(step);
+        expected.perform(step);
+    }
     expected.facts.with_certificates_of(&Observed::default())
 }
 
@@ -64,16 +68,16 @@ impl<'a> Expected<'a> {
             Step::InstallBinaries { node, version } => self.install_binaries(node, version),
             Step::IssueCertificate { node, role } => self.issue(node, *role),
             Step::WriteFiles { node, requires_restart: true } => {
-                let current = running_config(&self.state(), node);
+                let current = running_config(&self.before, node);
                 self.install(node, written(&current, node, self.phase()));
                 self.note(node, Note::NeedsRestart);
             }
             Step::WriteFiles { node, requires_restart: false } => {
-                self.install(node, written_without_restart(&self.state(), node, self.phase()));
+                self.install(node, written_without_restart(&self.before, node, self.phase()));
                 self.note(node, Note::Nothing);
             }
             Step::FinishBootstrap { node } => {
-                let items = written_without_restart(&self.state(), node, InitialState::Existing);
+                let items = written_without_restart(&self.before, node, InitialState::Existing);
                 self.install(node, items);
                 self.note(node, Note::Bootstrapped);
             }
@@ -97,7 +101,7 @@ impl<'a> Expected<'a> {
             Step::RestartMember { node, user, .. } => self.restart(node, user.is_some()),
             Step::Reconnect { nodes } => {
                 for node in nodes {
-                    self.install(node, written_with_proxy(&self.state(), node));
+                    self.install(node, written_with_proxy(&self.before, node));
                     self.note(node, Note::NeedsRestart);
                     self.start_process(node);
                 }
@@ -136,6 +140,7 @@ impl<'a> Expected<'a> {
         }
     }
 
+    /// The state with the effects so far.
     fn state(&self) -> ClusterState<'a> {
         ClusterState::new(self.desired, &self.facts)
     }

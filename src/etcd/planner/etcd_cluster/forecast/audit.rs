@@ -84,9 +84,7 @@ fn possible_plans(
 ) -> Vec<Plan> {
     let mut plans = Vec::new();
     loop {
-        for step in &steps {
-            facts = expect(desired, step, facts);
-        }
+        facts = expect(desired, &steps, facts);
         adopt_leader(&mut facts, now);
         let plan = run.next(desired, &facts).unwrap_or_else(|refusal| Plan {
             steps: Vec::new(),

@@ -69,7 +69,7 @@ pub(super) fn with_next_ca(desired: &Desired, mut facts: Observed) -> Observed {
         |key: &&NodeKey| state.is_up(key) && state.has_data(key) && state.member(key).is_none();
     let nodes: Vec<NodeKey> = state.nodes().filter(is_hidden).cloned().collect();
     if may_have_unobserved_members(&state) && !nodes.is_empty() {
-        return expect(desired, &Step::AwaitHealthy { nodes }, facts);
+        return expect(desired, &[Step::AwaitHealthy { nodes }], facts);
     }
     facts
 }

@@ -156,8 +156,8 @@ impl UpdateForecast {
                     break vec![Blocker::CannotJoin { node, why }];
                 }
             }
+            facts = expect(stage, &wave, facts);
             for step in &wave {
-                facts = expect(stage, step, facts);
                 run.complete(step);
                 steps.push(without_assumed_id(step.clone()));
             }

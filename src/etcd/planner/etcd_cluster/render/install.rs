@@ -10,6 +10,7 @@ use crate::{
             certificate::{CERTIFICATE_MODE, KEY_MODE},
             files::{InitialState, files, files_to_join},
             layout::{Part, layout, user},
+            revocation::revocation_list,
             running::running_config,
         },
         spec::trust,
@@ -25,12 +26,12 @@ use crate::{
         rendered_file::{RenderedFile, sha256, unit_path},
     },
     name::NodeKey,
-    observation::{holdings::unsaved_path, observed::Observed},
+    observation::holdings::unsaved_path,
 };
 
 /// The prerequisites for installing binaries and certificates. `root` is the root certificate of
 /// the CA.
-pub fn prepared(desired: &Desired, key: &NodeKey, root: &str) -> Vec<Item> {
+pub(crate) fn prepared(desired: &Desired, key: &NodeKey, root: &str) -> Vec<Item> {
     let layout = layout(desired, key, InitialState::Existing, root);
     layout.items(&[Part::TmpfilesRule, Part::Prerequisites])
 }
@@ -42,18 +43,18 @@ pub fn queries(desired: &Desired, key: &NodeKey) -> Vec<Query> {
     queries
 }
 
-/// Drops the default `data_dir` from `items` if it belongs to an old member of a migration.
-pub fn skip_old_member_data_dir(
-    desired: &Desired,
-    observed: &Observed,
-    key: &NodeKey,
-    items: &mut Vec<Item>,
-) {
-    if observed.host(key).is_some_and(|host| old_member_uses_default_data_dir(desired, host)) {
+/// All that the preparation of a host installs, except for the token key.
+pub fn to_prepare(state: &ClusterState<'_>, key: &NodeKey, root: &str) -> Vec<Item> {
+    let current = running_config(state, key);
+    let mut items = prepared(&current, key, root);
+    if state.host(key).is_some_and(|host| old_member_uses_default_data_dir(&current, host)) {
         items.retain(
             |item| !matches!(item, Item::SharedDirectory { path, .. } if path == names::HOME),
         );
     }
+    items.extend(revocation_list(state, key));
+    items.extend(next_disks(state, key));
+    items
 }
 
 /// The rule of systemd-tmpfiles alone, for a host that has the other prerequisites.
@@ -95,11 +96,16 @@ pub fn kept_copies(
     copies.collect()
 }
 
-/// Removes the stand-in for an adopted member's client certificate, so that the new certificate
-/// gets its own key.
-pub fn remove_borrowed_client(desired: &Desired, key: &NodeKey) -> [Item; 2] {
+/// All that an adopted member needs for its first start from our unit. The stand-in for its client
+/// certificate is removed, so that the new certificate gets its own key.
+pub fn to_take_over(state: &ClusterState<'_>, key: &NodeKey, root: &str) -> Vec<Item> {
+    let desired = state.desired;
     let stem = desired.certificate_stem(key, Role::Client.as_str());
-    ["crt", "key"].map(|ending| Item::Absent(format!("{stem}.{ending}")))
+    let mut items = prepared(desired, key, root);
+    items.extend(revocation_list(state, key));
+    items.extend(["crt", "key"].map(|ending| Item::Absent(format!("{stem}.{ending}"))));
+    items.extend(written(desired, key, InitialState::Existing));
+    items
 }
 
 /// A member's files, the links that enable its units, and one daemon reload.
@@ -158,7 +164,7 @@ pub fn data(desired: &Desired, key: &NodeKey) -> Vec<Item> {
 }
 
 /// The directories that a member's data will move to, owned by its current user.
-pub fn next_disks(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Item> {
+fn next_disks(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Item> {
     if !state.is_on_other_disks(key) {
         return Vec::new();
     }

@@ -22,9 +22,8 @@ pub use self::{
     files::{InitialState, files, files_to_join, fingerprint},
     gateway::GatewayFiles,
     install::{
-        before_promotion, before_takeover, data, kept_copies, next_disks, ownership_transfer,
-        prepared, queries, remove_borrowed_client, skip_old_member_data_dir, tmpfiles_rule,
-        to_start, written, written_without_restart,
+        before_promotion, before_takeover, data, kept_copies, ownership_transfer, queries,
+        tmpfiles_rule, to_prepare, to_start, to_take_over, written, written_without_restart,
     },
     layout::{idle_timers, units, user},
     notes::{Note, Notes},
@@ -34,7 +33,7 @@ pub use self::{
         first_start_configuration, kept_rules, max_lease_ttl_s, revision_bump, shutdown,
         unstaged_snapshot,
     },
-    revocation::{revocation_list, revocation_timer},
+    revocation::revocation_timer,
     running::running_config,
     token_key::{TokenKeyAction, token_key_action},
 };

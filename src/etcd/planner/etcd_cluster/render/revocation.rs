@@ -16,7 +16,7 @@ use crate::{
 
 /// The revocation list of a node, which must precede the configuration file. That of a running
 /// member stays behind until its connections have been closed.
-pub fn revocation_list(state: &ClusterState<'_>, key: &NodeKey) -> Option<Item> {
+pub(super) fn revocation_list(state: &ClusterState<'_>, key: &NodeKey) -> Option<Item> {
     state.desired.checks_revocation.then(|| Item::Revocations {
         cluster: state.desired.name.clone(),
         serials: required(state),

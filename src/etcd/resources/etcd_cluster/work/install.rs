@@ -24,16 +24,7 @@ impl ClusterWork<'_> {
     pub(super) async fn prepare(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let root = self.root.get_or_try_init(|| self.find_root()).await?;
         let desired = &*self.current_configuration(key);
-        let mut items = cluster::render::prepared(desired, key, root);
-        cluster::render::skip_old_member_data_dir(
-            desired,
-            &lock_ignoring_poison(&self.last_observed),
-            key,
-            &mut items,
-        );
-        items.extend(cluster::render::revocation_list(&self.state(), key));
-        items.extend(cluster::render::next_disks(&self.state(), key));
-        let mut request = self.request(items);
+        let mut request = self.request(cluster::render::to_prepare(&self.state(), key, root));
         request.claims_ports = true;
         request.ports = desired.ports().into_iter().map(u32::from).collect();
         self.write_with_note(key, Note::Nothing, request).await?;

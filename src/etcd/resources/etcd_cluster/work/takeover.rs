@@ -138,11 +138,7 @@ impl ClusterWork<'_> {
         // From here on, a failure leaves a cluster that must be stored in the state.
         self.write_with_note(key, Note::TakenOver, self.request(Vec::new())).await?;
         self.request_takeover(key, &origin, true).await?;
-        let mut items = cluster::render::prepared(self.desired, key, root);
-        items.extend(cluster::render::revocation_list(&self.state(), key));
-        items.extend(cluster::render::remove_borrowed_client(self.desired, key));
-        items.extend(cluster::render::written(self.desired, key, InitialState::Existing));
-        let mut request = self.request(items);
+        let mut request = self.request(cluster::render::to_take_over(&self.state(), key, root));
         request.claims_ports = true;
         request.ports = self.desired.ports().into_iter().map(u32::from).collect();
         self.write_with_note(key, Note::Nothing, request).await?;

@@ -4,8 +4,6 @@
 //! unhealthy ones before it disrupts a healthy one: it then never leaves less fault tolerance than
 //! any plan of it has stated.
 
-use std::borrow::Cow;
-
 use crate::{
     etcd_cluster::{
         blocker::{Blocker, Location, Obstacle},
@@ -46,19 +44,25 @@ fn stages(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt
     Ok(stages)
 }
 
-/// What is left of an operation after the `completed` steps. No fact shows that a member was
-/// restarted or defragmented.
-pub(crate) fn remaining_after<'a>(desired: &'a Desired, completed: &[Step]) -> Cow<'a, Desired> {
-    if desired.change.operation.is_none() {
-        return Cow::Borrowed(desired);
-    }
-    let nodes = completed.iter().filter_map(|step| match step {
-        Step::RestartMember { node, .. }
-        | Step::Defragment { node, .. }
-        | Step::Compact { node } => Some(node.clone()),
-        _ => None,
-    });
-    Cow::Owned(desired.with(|next| next.change.completed_nodes.extend(nodes)))
+/// What is left of a change after the `completed` steps. No fact shows that an operation has
+/// restarted or defragmented a member, or that a revocation was attempted.
+pub(crate) fn remaining_after(desired: &Desired, completed: &[Step]) -> Desired {
+    desired.with(|next| {
+        let change = &mut next.change;
+        for step in completed {
+            match step {
+                Step::RestartMember { node, .. }
+                | Step::Defragment { node, .. }
+                | Step::Compact { node }
+                    if change.operation.is_some() =>
+                {
+                    change.completed_nodes.extend([node.clone()]);
+                }
+                Step::Revoke { nodes } => change.attempted_revocations.push(nodes.clone()),
+                _ => {}
+            }
+        }
+    })
 }
 
 /// Stops an operation that would skip a member, or would put drift or an unfinished change into

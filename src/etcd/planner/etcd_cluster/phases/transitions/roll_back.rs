@@ -129,7 +129,7 @@ pub(crate) fn roll_back_join(
     for step in &steps {
         let wave = Plan { steps: vec![step.clone()], blocked: Vec::new() };
         check_safety(desired, &observed, &wave)?;
-        observed = expect(desired, step, observed);
+        observed = expect(desired, &wave.steps, observed);
     }
     Ok(steps)
 }

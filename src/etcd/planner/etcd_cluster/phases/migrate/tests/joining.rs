@@ -6,6 +6,7 @@ use super::*;
 use crate::{
     etcd_cluster::state::status::{Unavailable, unavailable},
     etcd_status::{Cluster, Fleet, Timestamp},
+    host::item::Item,
     lifecycle::on_hosts::OnHostsExt as _,
     observation::facts::{Authentication, CheckResult},
 };
@@ -222,10 +223,11 @@ fn the_directory_of_an_old_member_keeps_its_mode() {
     let home = fixture::file_mut(&mut observed, "1", names::HOME);
     (home.mode, home.is_created) = (0o700, false);
     assert_eq!(planned(&desired, &observed), "");
-    let mut items = install::prepared(&desired, &node, "root");
-    let all = items.len();
-    skip_old_member_data_dir(&desired, &observed, &node, &mut items);
-    assert_eq!(items.len(), all - 1);
+    let items = install::to_prepare(&ClusterState::new(&desired, &observed), &node, "root");
+    let is_home =
+        |item: &Item| matches!(item, Item::SharedDirectory { path, .. } if path == names::HOME);
+    assert!(!items.iter().any(is_home));
+    assert!(install::prepared(&desired, &node, "root").iter().any(is_home));
     let finished = desired.with(|next| next.migration.endpoints.clear());
     assert!(planned(&finished, &observed).starts_with("prepare the host of node 1"));
 }

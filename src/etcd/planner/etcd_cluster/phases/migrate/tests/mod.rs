@@ -20,7 +20,7 @@ use crate::{
         preflight::changes::migration::{check_change, check_confirmation, check_creation, warn},
         render::{
             files::{InitialState, files, files_to_join},
-            install::{self, skip_old_member_data_dir},
+            install,
         },
         spec::config::Config,
         state::cluster::ClusterState,
