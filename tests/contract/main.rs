@@ -26,7 +26,7 @@ fn target(host: &Host) -> SshTarget {
     profile.identities.push(Identity::KeyFile {
         path: host.private_key_file(),
         passphrase: None,
-        certificate_file: None,
+        certificate_files: Vec::new(),
     });
     profile.known_hosts.push(KnownHosts::File(host.known_hosts_file()));
     SshTarget {

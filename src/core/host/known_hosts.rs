@@ -4,7 +4,12 @@
 //! Classifies a key as known, unknown, changed or revoked. The session decides what to do about it.
 //! The files are never written.
 
-use std::{fmt, io, net::IpAddr, path::PathBuf, sync::Arc};
+use std::{
+    fmt, io,
+    net::IpAddr,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use aws_lc_rs::hmac;
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -27,13 +32,16 @@ pub struct ReadError {
 pub struct Place {
     /// The file, or the name of the attribute.
     pub source: String,
-    /// The line number, starting at 1.
+    /// The line number, starting at 1; 0 in a binary file.
     pub line: usize,
 }
 
 impl fmt::Display for Place {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}, line {}", self.source, self.line)
+        match self.line {
+            0 => f.write_str(&self.source),
+            line => write!(f, "{}, line {line}", self.source),
+        }
     }
 }
 
@@ -62,6 +70,8 @@ pub(crate) struct KnownKeys {
     sources: Vec<String>,
     /// The first line in which an escaped line break hides an entry for the host.
     escaped: Option<Place>,
+    /// The files of `RevokedHostKeys`, which apply to all hosts.
+    pub(crate) revocation_lists: Vec<PathBuf>,
 }
 
 /// The result of looking up a key in known hosts.
@@ -85,6 +95,15 @@ pub(crate) enum Verdict {
     },
 }
 
+/// A missing file counts as empty.
+fn read_file(path: &Path) -> Result<String, ReadError> {
+    match input::read(path, input::TEXT_FILE_BYTES) {
+        Ok(bytes) => Ok(decode(bytes)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(String::new()),
+        Err(error) => Err(ReadError { path: path.to_owned(), source: Arc::new(error) }),
+    }
+}
+
 impl KnownKeys {
     /// Reads all sources for `host` at `port`.
     pub(crate) fn read(
@@ -97,16 +116,16 @@ impl KnownKeys {
             match source {
                 profile::KnownHosts::File(path) => {
                     let name = path.display().to_string();
-                    match input::read(path, input::TEXT_FILE_BYTES) {
-                        Ok(bytes) => keys.add(&name, &decode(bytes), host, port),
-                        Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                        Err(error) => {
-                            let source = Arc::new(error);
-                            return Err(ReadError { path: path.clone(), source });
-                        }
-                    }
+                    keys.add(&name, &read_file(path)?, host, port);
                     keys.sources.push(name);
                 }
+                profile::KnownHosts::RevocationsIn(path) => {
+                    let mut all = Self::default();
+                    all.add(&path.display().to_string(), &read_file(path)?, host, port);
+                    all.entries.retain(|entry| entry.marker == Marker::Revoked);
+                    keys.entries.append(&mut all.entries);
+                }
+                profile::KnownHosts::RevokedKeys(path) => keys.revocation_lists.push(path.clone()),
                 profile::KnownHosts::Text { name, text } => {
                     keys.add(name, &normalize(text), host, port);
                     keys.sources.push(name.clone());
@@ -230,7 +249,7 @@ impl KnownKeys {
         })
     }
 
-    fn revoked(&self, key: &PublicKey) -> Option<Place> {
+    pub(crate) fn revoked(&self, key: &PublicKey) -> Option<Place> {
         let is_revoked = |entry: &&Entry| {
             entry.marker == Marker::Revoked && entry.key.key_data() == key.key_data()
         };

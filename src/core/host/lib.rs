@@ -33,6 +33,7 @@ mod refusal;
 mod rejections;
 mod relay;
 mod report;
+mod revoked_keys;
 mod session;
 mod short_scalar;
 mod text;

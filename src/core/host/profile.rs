@@ -13,7 +13,7 @@ pub struct SshTarget {
     pub port: u16,
     /// Overrides the profile's user.
     pub user: Option<String>,
-    /// The key that the host must present. If set, known hosts are not consulted.
+    /// The key that the host must present. If set, only the revocations in known hosts apply.
     pub host_key: Option<HostKey>,
     /// How to log in.
     pub profile: Arc<Profile>,
@@ -96,8 +96,9 @@ pub enum Identity {
         /// The private key; without a leading `~`.
         path: PathBuf,
         passphrase: Option<Secret>,
-        /// Its SSH certificate. Defaults to `<path>-cert.pub` if that exists.
-        certificate_file: Option<PathBuf>,
+        /// SSH certificates, of which the first one for this key is used. The last resort is
+        /// `<path>-cert.pub`.
+        certificate_files: Vec<PathBuf>,
     },
     /// A private key by value.
     Key {
@@ -134,6 +135,10 @@ pub enum KnownHosts {
         /// Its lines.
         text: String,
     },
+    /// Like `File`, but only its `@revoked` lines count.
+    RevocationsIn(PathBuf),
+    /// OpenSSH's `RevokedHostKeys`. Every host is refused if it cannot be read.
+    RevokedKeys(PathBuf),
 }
 
 /// A host through which others are reached.

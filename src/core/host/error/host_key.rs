@@ -90,6 +90,14 @@ pub enum HostKeyError {
         /// The location of the revocation.
         place: Place,
     },
+    /// The file of `RevokedHostKeys` cannot be used, so any key may be revoked.
+    #[error("the host key of {host} cannot be checked against the revoked keys in {path}: {why}")]
+    RevocationsUnreadable {
+        /// As in known hosts.
+        host: String,
+        path: String,
+        why: String,
+    },
     /// A certificate of a trusted authority that is invalid for this host.
     #[error("the host certificate of {host} was rejected: {why}")]
     Certificate {
@@ -110,6 +118,7 @@ impl HostKeyError {
             Self::Changed { .. }
             | Self::NotPinned { .. }
             | Self::Revoked { .. }
+            | Self::RevocationsUnreadable { .. }
             | Self::Certificate { .. } => true,
         }
     }
@@ -170,6 +179,9 @@ impl HostKeyError {
             }
             Self::Revoked { place, .. } => {
                 format!("generate a new host key; {place} revokes this one")
+            }
+            Self::RevocationsUnreadable { path, .. } => {
+                format!("repair {path}, or remove RevokedHostKeys from the SSH configuration")
             }
             Self::Certificate { host, .. } => {
                 format!("issue a valid host certificate for {host}, or pin its key with host_key")

@@ -108,6 +108,41 @@ async fn a_revoked_key_is_refused_though_it_is_known() {
 
 #[tokio::test]
 #[ignore = "needs sshd; runs in `cargo lab test`"]
+async fn each_kind_of_revocation_also_refuses_a_pinned_key() {
+    let sshd = Sshd::start().await;
+    let path = |name: &str| sshd.path().join(name);
+    let other = keygen("ed25519", &path("other"), "");
+    let own = sshd.host_key("ed25519");
+    let sources = |name: &str, key: &str| {
+        let [marked, list, krl] =
+            ["marked", "list", "krl"].map(|end| path(&format!("{name}.{end}")));
+        fs::write(&marked, format!("@revoked * {key}\n")).expect("a writable directory");
+        fs::write(&list, format!("# lost\r\n{key} laptop\r\n")).expect("a writable directory");
+        let [from, to] = [&list, &krl].map(|file| file.to_str().expect("UTF-8"));
+        run("ssh-keygen", &["-k", "-f", to, from]);
+        [
+            KnownHosts::RevocationsIn(marked),
+            KnownHosts::RevokedKeys(list),
+            KnownHosts::RevokedKeys(krl),
+        ]
+    };
+    let pinned = |source| SshTarget {
+        host_key: Some(own.parse().expect("a host key")),
+        ..target_with(&sshd, |profile| profile.known_hosts = vec![source])
+    };
+    for source in sources("own", &own) {
+        let error = refused(&sshd, &pinned(source)).await;
+        assert!(matches!(&*error, HostKeyError::Revoked { .. }), "{error:?}");
+    }
+    let error = refused(&sshd, &pinned(KnownHosts::RevokedKeys(path("absent")))).await;
+    assert!(matches!(&*error, HostKeyError::RevocationsUnreadable { .. }), "{error:?}");
+    for source in sources("other", other.trim()) {
+        pool(&sshd).node(&pinned(source)).await.expect("another key is revoked");
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn names_hashed_by_ssh_keygen_are_found() {
     let sshd = Sshd::start().await;
     let file = sshd.known_hosts();

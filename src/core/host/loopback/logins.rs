@@ -19,7 +19,7 @@ use crate::{
 const NOT_OFFERED: &str = "no credential reached the server";
 
 fn file(path: std::path::PathBuf) -> Identity {
-    Identity::KeyFile { path, passphrase: None, certificate_file: None }
+    Identity::KeyFile { path, passphrase: None, certificate_files: Vec::new() }
 }
 
 #[tokio::test]
@@ -51,7 +51,7 @@ async fn a_key_with_a_passphrase_needs_the_right_one() {
             profile.identities = vec![Identity::KeyFile {
                 path: path.clone(),
                 passphrase: passphrase.map(|text| Secret::new(text.to_owned())),
-                certificate_file: None,
+                certificate_files: Vec::new(),
             }];
         })
     };
@@ -85,6 +85,18 @@ async fn a_certificate_is_accepted_where_its_bare_key_is_not() {
         run("ssh-keygen", &["-q", "-s", authority, "-I", "test", "-n", &sshd::user(), public]);
         pool(&sshd).node(&target).await.unwrap_or_else(|error| panic!("{kind}: {error}"));
     }
+}
+
+#[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
+async fn an_unusable_certificate_does_not_hide_its_key() {
+    let sshd = Sshd::start().await;
+    let target = target_with(&sshd, |profile| {
+        let certificate_files = vec![sshd.path().join("absent"), sshd.known_hosts()];
+        let path = sshd.client_key("ed25519");
+        profile.identities = vec![Identity::KeyFile { path, passphrase: None, certificate_files }];
+    });
+    pool(&sshd).node(&target).await.expect("the bare key is authorized");
 }
 
 #[tokio::test]

@@ -52,7 +52,7 @@ fn profile(sshd: &Sshd) -> Profile {
     profile.identities.push(Identity::KeyFile {
         path: sshd.client_key("ed25519"),
         passphrase: None,
-        certificate_file: None,
+        certificate_files: Vec::new(),
     });
     profile.known_hosts.push(KnownHosts::File(sshd.known_hosts()));
     // The sudo in the server's directory asks for it only when the tests do not run as root.

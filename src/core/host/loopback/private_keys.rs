@@ -144,7 +144,7 @@ async fn a_key_file_selects_one_of_many_agent_keys() {
         let file = file.map(|path| Identity::KeyFile {
             path: path.into(),
             passphrase: None,
-            certificate_file: None,
+            certificate_files: Vec::new(),
         });
         let target = target_with(&sshd, |profile| {
             profile.identities = file.into_iter().chain([agent]).collect();

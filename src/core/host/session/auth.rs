@@ -92,6 +92,8 @@ struct LoadedKey {
     name: String,
     key: Arc<PrivateKey>,
     certificate: Option<Certificate>,
+    /// Why certificate files were not used. The bare key may be enough.
+    skipped: Vec<String>,
 }
 
 impl Login<'_> {
@@ -100,7 +102,10 @@ impl Login<'_> {
         for identity in identities {
             match load(identity) {
                 None => {}
-                Some(Ok(key)) => loaded.push(key),
+                Some(Ok(mut key)) => {
+                    self.tried.append(&mut key.skipped);
+                    loaded.push(key);
+                }
                 Some(Err(unusable)) => {
                     self.tried.push(unusable.reason);
                     self.selected.extend(unusable.public_key.map(|key| *key));
@@ -368,8 +373,8 @@ fn load(identity: &Identity) -> Option<Result<LoadedKey, UnusableKey>> {
         Identity::Key { pem, passphrase, certificate } => {
             Some(parse("private_key", pem, passphrase.as_ref(), certificate.as_deref()))
         }
-        Identity::KeyFile { path, passphrase, certificate_file } => {
-            let loaded = load_file(path, passphrase.as_ref(), certificate_file.as_deref());
+        Identity::KeyFile { path, passphrase, certificate_files } => {
+            let loaded = load_file(path, passphrase.as_ref(), certificate_files);
             Some(loaded.map_err(|unusable| UnusableKey {
                 public_key: unusable.public_key.or_else(|| {
                     let line = read_text(&with_suffix(path, ".pub")).ok()?;
@@ -384,23 +389,31 @@ fn load(identity: &Identity) -> Option<Result<LoadedKey, UnusableKey>> {
 fn load_file(
     path: &Path,
     passphrase: Option<&Secret>,
-    certificate_file: Option<&Path>,
+    certificate_files: &[PathBuf],
 ) -> Result<LoadedKey, UnusableKey> {
     let name = format!("key file {}", path.display());
-    let unreadable = |name: &str, error: std::io::Error| UnusableKey {
-        reason: format!("{name}: {error}"),
-        public_key: None,
-    };
-    let pem = Secret::new(read_text(path).map_err(|error| unreadable(&name, error))?);
-    let certificate = match certificate_file {
-        Some(file) => Some(
-            read_text(file)
-                .map_err(|error| unreadable(&format!("certificate {}", file.display()), error))?,
-        ),
-        // OpenSSH's convention; most keys have none.
-        None => read_text(&with_suffix(path, "-cert.pub")).ok(),
-    };
-    parse(&name, &pem, passphrase, certificate.as_deref())
+    let unreadable = |error| UnusableKey { reason: format!("{name}: {error}"), public_key: None };
+    let pem = Secret::new(read_text(path).map_err(unreadable)?);
+    let mut loaded = parse(&name, &pem, passphrase, None)?;
+    // OpenSSH's convention; most keys have none.
+    let beside = Some(with_suffix(path, "-cert.pub")).filter(|file| file.exists());
+    for file in certificate_files.iter().chain(&beside) {
+        match load_certificate(file, &loaded.key) {
+            Ok(certificate) => return Ok(LoadedKey { certificate: Some(certificate), ..loaded }),
+            Err(why) => loaded.skipped.push(format!("certificate {}: {why}", file.display())),
+        }
+    }
+    Ok(loaded)
+}
+
+fn load_certificate(file: &Path, key: &PrivateKey) -> Result<Certificate, String> {
+    let text = read_text(file).map_err(|error| error.to_string())?;
+    let certificate =
+        Certificate::from_openssh(&type_and_key(&text)).map_err(|_| "it cannot be read")?;
+    if certificate.public_key() != key.public_key().key_data() {
+        return Err("it is for another key".to_owned());
+    }
+    Ok(certificate)
 }
 
 fn parse(
@@ -428,6 +441,7 @@ fn parse(
     Ok(LoadedKey {
         name: name.to_owned(),
         key: Arc::new(key),
+        skipped: Vec::new(),
         certificate: certificate
             .transpose()
             .map_err(|_| unusable("its certificate cannot be read", None))?,

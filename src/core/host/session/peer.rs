@@ -19,7 +19,7 @@ use crate::{
     error::HostKeyError,
     host_key,
     known_hosts::{KnownKeys, Verdict},
-    text,
+    revoked_keys, text,
 };
 
 /// The verdict on the host key of a handshake. An accepted key is returned unless a certificate
@@ -42,6 +42,23 @@ impl Peer {
     /// Whether the host presents a certificate of an authority that `known_hosts` trusts.
     fn is_certified(&self, presented: &PublicKeyOrCertificate) -> bool {
         presented.certificate().is_some_and(|certificate| self.known.trusts_signer(certificate))
+    }
+
+    /// A revocation also applies to a pinned key.
+    async fn revocation(&self, presented: &PublicKeyOrCertificate) -> Option<HostKeyError> {
+        let (host, key) = (self.name.clone(), presented.public_key());
+        let mut place = self.known.revoked(&key);
+        for path in &self.known.revocation_lists {
+            match revoked_keys::find(path, &key, presented.certificate()).await {
+                Ok(found) => place = place.or(found),
+                Err(error) => {
+                    let (path, why) = (path.display().to_string(), error.to_string());
+                    return Some(HostKeyError::RevocationsUnreadable { host, path, why });
+                }
+            }
+        }
+        let (kind, fingerprint) = (key.algorithm().to_string(), host_key::fingerprint(&key));
+        Some(HostKeyError::Revoked { host, kind, fingerprint, place: place? })
     }
 
     /// Why the key cannot be trusted; none if it can.
@@ -108,7 +125,7 @@ impl client::Handler for Peer {
         &mut self,
         presented: &PublicKeyOrCertificate,
     ) -> Result<bool, russh::Error> {
-        let rejection = self.verify(presented);
+        let rejection = self.revocation(presented).await.or_else(|| self.verify(presented));
         let is_trusted = rejection.is_none();
         let key = (!self.is_certified(presented)).then(|| presented.public_key());
         *lock_ignoring_poison(&self.verdict) = Some(rejection.map_or(Ok(key), Err));

@@ -56,7 +56,7 @@ fn target(host: &lab::Host, change: impl FnOnce(&mut Profile)) -> SshTarget {
     profile.identities.push(Identity::KeyFile {
         path: host.private_key_file(),
         passphrase: None,
-        certificate_file: None,
+        certificate_files: Vec::new(),
     });
     profile.known_hosts.push(KnownHosts::File(host.known_hosts_file()));
     profile.sudo_password = host.sudo_password_file().map(|file| {

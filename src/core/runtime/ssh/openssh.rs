@@ -1,12 +1,14 @@
 //! The OpenSSH client configuration of a host, as `ssh -G` evaluates it.
 //!
 //! OpenSSH handles `Host`, `Match` and `Include` itself, so the result cannot differ from that of
-//! `ssh HOST`.
+//! `ssh HOST`. No default of the provider is added to the file: OpenSSH keeps the first value that
+//! it reads, and `Match final` or `CanonicalizeHostname` select values in a second pass.
 
 use std::{
     collections::HashMap,
     env,
-    io::Write as _,
+    fs::File,
+    io::{ErrorKind, Write as _},
     path::{Path, PathBuf},
     process::{Command, Stdio},
     sync::Mutex,
@@ -17,8 +19,13 @@ use formats::mutex::lock_ignoring_poison;
 
 use super::expand_home;
 
-/// Appended to the configuration as a last value, because `ssh -G` does not mark its defaults.
-const UNSET: &str = "/nonexistent/unset";
+/// Stands for a value that the file does not set, because `ssh -G` does not mark its defaults.
+const UNSET: &str = "unset.invalid";
+
+const DEFAULT_KNOWN_HOSTS: &str = "~/.ssh/known_hosts";
+
+/// Returns the value of a token such as `%l`.
+type Expand<'a> = &'a dyn Fn(char) -> Result<String, String>;
 
 /// A configuration file, and its answers so far.
 pub(super) struct ConfigFile {
@@ -41,15 +48,17 @@ pub(super) struct Query {
 /// The options of a host that the provider supports.
 #[derive(Clone, Debug, Default)]
 pub(super) struct HostConfig {
+    pub(super) is_from_file: bool,
     pub(super) host_name: String,
     pub(super) user: String,
     pub(super) port: u16,
     pub(super) identity_files: Vec<PathBuf>,
-    pub(super) certificate_file: Option<PathBuf>,
+    pub(super) certificate_files: Vec<PathBuf>,
     pub(super) identities_only: bool,
     #[expect(clippy::option_option, reason = "`IdentityAgent none` differs from no such line")]
     pub(super) identity_agent: Option<Option<PathBuf>>,
-    pub(super) known_hosts_files: Option<Vec<PathBuf>>,
+    pub(super) known_hosts_files: Vec<PathBuf>,
+    pub(super) revoked_host_keys: Option<PathBuf>,
     pub(super) host_key_alias: Option<String>,
     pub(super) connect_timeout: Option<Duration>,
     pub(super) jump_hosts: Vec<Query>,
@@ -78,10 +87,38 @@ impl ConfigFile {
     pub(super) fn resolve(&self, query: &Query) -> Result<HostConfig, String> {
         let mut answers = lock_ignoring_poison(&self.answers);
         let answer = answers.entry(query.clone());
-        answer.or_insert_with(|| HostConfig::parse(&self.evaluate(query)?, query)).clone()
+        answer.or_insert_with(|| self.look_up(query)).clone()
     }
 
-    fn evaluate(&self, query: &Query) -> Result<String, String> {
+    fn look_up(&self, query: &Query) -> Result<HostConfig, String> {
+        let mut query = query.clone();
+        if query.user.is_none() && query.default_user.is_some() && !self.sets_user(&query)? {
+            // As on the command line, so that `Match user` and `%r` see it.
+            query.user = query.default_user.map(str::to_owned);
+        }
+        // OpenSSH prints this option with its tokens expanded.
+        let expand = |token: char| {
+            let output = self.evaluate(&query, "", &["-o", &format!("ControlPath=/%{token}")])?;
+            let path = values(&output, "controlpath").next().unwrap_or_default();
+            Ok(path.trim_start_matches('/').to_owned())
+        };
+        // This option accumulates, so a further value replaces only OpenSSH's default keys.
+        let output = self.evaluate(&query, "", &["-o", &format!("IdentityFile={UNSET}")])?;
+        HostConfig::parse(&output, &query, &expand)
+    }
+
+    /// Whether the file has a `User` for the host. It may equal the local user, which is OpenSSH's
+    /// default. The last pass that shows this can match other blocks than `ssh` would.
+    fn sets_user(&self, query: &Query) -> Result<bool, String> {
+        let user = |appendix: &str| {
+            let output = self.evaluate(query, appendix, &[])?;
+            Ok::<_, String>(values(&output, "user").next().map(str::to_owned))
+        };
+        let last = user(&format!("Match final\nUser {UNSET}\n"))?;
+        Ok(last.is_some() && last == user("")?)
+    }
+
+    fn evaluate(&self, query: &Query, appendix: &str, options: &[&str]) -> Result<String, String> {
         let host = &query.host;
         let path = self.path.display().to_string();
         // `discover` takes names from remote ledgers, and `Match exec` passes them to a shell.
@@ -95,18 +132,13 @@ impl ConfigFile {
         if let Some(user) = query.user.as_ref().filter(|user| !is_plain(user)) {
             return Err(format!("The user name {user:?} cannot be passed to ssh."));
         }
-        let user = query.default_user.map(|user| format!("User {user}\n"));
-        let text = format!(
-            "{}\nHost *\nIdentityFile {UNSET}\nUserKnownHostsFile {UNSET}\n{}",
-            self.text()?,
-            user.unwrap_or_default()
-        );
+        let text = format!("{}\n{appendix}", self.text()?);
         let copy = tempfile::NamedTempFile::new()
             .and_then(|mut copy| copy.write_all(text.as_bytes()).map(|()| copy))
             .map_err(|error| format!("Writing a temporary copy of {path} failed: {error}."))?;
         #[expect(clippy::disallowed_methods, reason = "takes milliseconds, once per host")]
         let mut command = Command::new("ssh");
-        command.args(["-G", "-T", "-F"]).arg(copy.path()).stdin(Stdio::null());
+        command.args(["-G", "-T", "-F"]).arg(copy.path()).args(options).stdin(Stdio::null());
         command.env_remove("ETCD_SSH_PRIVATE_KEY").env_remove("ETCD_SSH_PASSPHRASE");
         if let Some(user) = &query.user {
             command.args(["-l", user]);
@@ -143,28 +175,22 @@ impl HostConfig {
             host_name: query.host.clone(),
             user: user.unwrap_or_default().to_owned(),
             port: query.port.unwrap_or(22),
+            known_hosts_files: vec![expand_home(DEFAULT_KNOWN_HOSTS)],
             ..Self::default()
         }
     }
 
-    /// Parses the output of `ssh -G`: a lower-case keyword and its value on each line.
-    pub(super) fn parse(output: &str, query: &Query) -> Result<Self, String> {
-        let lines = output.lines().filter_map(|line| line.split_once(' '));
-        let all = |keyword: &'static str| {
-            let lines = lines.clone().filter(move |(name, _)| *name == keyword);
-            lines.map(|(_, value)| value).filter(|value| *value != UNSET)
-        };
+    /// Parses the output of `ssh -G`.
+    pub(super) fn parse(output: &str, query: &Query, expand: Expand<'_>) -> Result<Self, String> {
+        let all = |keyword| values(output, keyword);
         let one = |keyword| all(keyword).next().filter(|value| *value != "none");
         let mut config = Self::defaults(query);
         one("hostname").unwrap_or(&query.host).clone_into(&mut config.host_name);
         one("user").unwrap_or_default().clone_into(&mut config.user);
         config.port = one("port").and_then(|port| port.parse().ok()).unwrap_or(22);
-        let invalid = |option: &str, reason: String| {
-            format!("{option} of {} in the SSH configuration cannot be used: {reason}.", query.host)
-        };
-        let path = |option, text| {
-            config.expand_path(text, query).map_err(|reason| invalid(option, reason))
-        };
+        // A path that cannot be expanded names no file. Only a login that needs it fails.
+        let path =
+            |text: &str| config.expand_path(text, query, expand).unwrap_or_else(|_| text.into());
         let identity_files = all("identityfile").filter(|file| *file != "none");
         let identity_agent = match all("identityagent").next() {
             None | Some("SSH_AUTH_SOCK") => None,
@@ -172,43 +198,48 @@ impl HostConfig {
             Some(text) => {
                 Some(match text.strip_prefix('$').filter(|name| !name.starts_with('{')) {
                     Some(name) => env::var_os(name).map(PathBuf::from),
-                    None => Some(path("IdentityAgent", text)?),
+                    None => Some(path(text)),
                 })
             }
         };
         let proxy_command = one("proxycommand").map(|command| {
             host::expand_tokens(&command.replace("%%", "%%%%"), |token| match token {
                 'n' => Ok(query.host.clone()),
+                'k' => Ok(one("hostkeyalias").unwrap_or(&query.host).to_owned()),
                 'h' | 'p' | 'r' => Ok(format!("%{token}")),
-                other => Err(unsupported(other)),
+                other => Err(format!("the token %{other} is not supported")),
             })
         });
         let jumps = one("proxyjump").into_iter().flat_map(|hops| hops.split(','));
         let connect_timeout = one("connecttimeout").and_then(|seconds| seconds.parse().ok());
         Ok(Self {
-            identity_files: identity_files
-                .map(|file| path("IdentityFile", file))
-                .collect::<Result<_, _>>()?,
-            certificate_file: one("certificatefile")
-                .map(|file| path("CertificateFile", file))
-                .transpose()?,
+            is_from_file: true,
+            identity_files: identity_files.map(path).collect(),
+            certificate_files: all("certificatefile").map(path).collect(),
             identities_only: one("identitiesonly") == Some("yes"),
             identity_agent,
-            known_hosts_files: all("userknownhostsfile").next().map(split_paths),
+            known_hosts_files: known_hosts_files(output),
+            revoked_host_keys: one("revokedhostkeys").map(expand_home),
             host_key_alias: one("hostkeyalias").map(str::to_owned),
             connect_timeout: connect_timeout
                 .filter(|seconds| *seconds > 0)
                 .map(Duration::from_secs),
             jump_hosts: jumps.map(parse_jump).collect(),
-            proxy_command: proxy_command
-                .transpose()
-                .map_err(|reason| invalid("ProxyCommand", reason))?,
+            proxy_command: proxy_command.transpose().map_err(|reason| {
+                let host = &query.host;
+                format!("ProxyCommand of {host} in the SSH configuration cannot be used: {reason}.")
+            })?,
             ..config.clone()
         })
     }
 
     /// `ssh -G` prints the paths of keys with their tokens and `${VARIABLES}`.
-    fn expand_path(&self, text: &str, query: &Query) -> Result<PathBuf, String> {
+    fn expand_path(
+        &self,
+        text: &str,
+        query: &Query,
+        expand: Expand<'_>,
+    ) -> Result<PathBuf, String> {
         let variable =
             |name: &str| env::var(name).map_err(|_| format!("the variable {name} is not set"));
         let expanded = host::expand_tokens(text, |token| match token {
@@ -217,8 +248,8 @@ impl HostConfig {
             'n' => Ok(query.host.clone()),
             'p' => Ok(self.port.to_string()),
             'r' => Ok(self.user.clone()),
-            'u' => variable("USER"),
-            other => Err(unsupported(other)),
+            'u' => variable("USER").or_else(|_| expand('u')),
+            other => expand(other),
         })?;
         let mut parts = expanded.split("${");
         let mut path = parts.next().unwrap_or_default().to_owned();
@@ -230,8 +261,31 @@ impl HostConfig {
     }
 }
 
-fn unsupported(token: char) -> String {
-    format!("the token %{token} is not supported")
+/// The values of an option in the output of `ssh -G`, which has a lower-case keyword and its value
+/// on each line.
+fn values<'a>(output: &'a str, keyword: &'a str) -> impl Iterator<Item = &'a str> {
+    let values =
+        output.lines().filter_map(move |line| line.strip_prefix(keyword)?.strip_prefix(' '));
+    values.filter(|value| *value != UNSET)
+}
+
+/// The user's files, then the system's. Like OpenSSH, this skips what cannot be read. The first
+/// file may be missing, so that a hint can name it.
+fn known_hosts_files(output: &str) -> Vec<PathBuf> {
+    let files = |keyword| values(output, keyword).flat_map(split_paths);
+    let mut all: Vec<PathBuf> = files("userknownhostsfile").collect();
+    // OpenSSH's default is in the account's home directory, which may differ from `$HOME`.
+    let own = expand_home(DEFAULT_KNOWN_HOSTS);
+    if matches!(&all[..], [first, second] if *first != own && second.ends_with(".ssh/known_hosts2"))
+    {
+        all.insert(0, own);
+    }
+    all.extend(files("globalknownhostsfile"));
+    let is_usable = |(index, path): &(usize, PathBuf)| match File::open(path) {
+        Ok(_) => !path.is_dir(),
+        Err(error) => *index == 0 && error.kind() == ErrorKind::NotFound,
+    };
+    all.into_iter().enumerate().filter(is_usable).map(|(_, path)| path).collect()
 }
 
 /// `ssh -G` joins paths with spaces and does not quote them, so a new path starts only at `/` or

@@ -30,7 +30,8 @@ fn jump_hosts_are_split_into_the_parts_they_were_built_from() {
         |hops| {
             let spelled: Vec<String> = hops.iter().map(spell).collect();
             let output = format!("proxyjump {}\r\n", spelled.join(","));
-            let config = HostConfig::parse(&output, &query("db1", None, None));
+            let config =
+                HostConfig::parse(&output, &query("db1", None, None), &|_| Ok(String::new()));
             assert_eq!(config.map(|config| config.jump_hosts), Ok(hops));
         },
     );
@@ -43,7 +44,7 @@ fn damaged_output_is_read_or_rejected_with_the_name_of_the_host() {
                   /a/%n%%.pub\nuserknownhostsfile /a/known hosts ~/b\nproxyjump \
                   ssh://a@[fd00::1]:22,b\nproxycommand tunnel %n %h:%p 100%%\n";
     check_mutations(1000, &[sample], |output| {
-        match HostConfig::parse(output, &query("db1", None, None)) {
+        match HostConfig::parse(output, &query("db1", None, None), &|_| Ok(String::new())) {
             Ok(config) => {
                 assert!(config.host_name == "db1" || output.contains(&config.host_name));
                 assert!(config.port == 22 || output.contains(&config.port.to_string()));

@@ -286,7 +286,12 @@ impl Login {
         let file = block.private_key_file.as_deref().map(|file| Identity::KeyFile {
             path: expand_home(file),
             passphrase: passphrase.clone(),
-            certificate_file: block.certificate_file.as_deref().map(expand_home),
+            certificate_files: block
+                .certificate_file
+                .as_deref()
+                .map(expand_home)
+                .into_iter()
+                .collect(),
         });
         let inline = secret(&block.private_key).map(|pem| Identity::Key {
             pem,
@@ -320,7 +325,7 @@ impl Login {
         let key_file = |path: PathBuf| Identity::KeyFile {
             path,
             passphrase: self.passphrase.clone(),
-            certificate_file: config.certificate_file.clone(),
+            certificate_files: config.certificate_files.clone(),
         };
         let has_credential = !self.keys.is_empty() || self.password.is_some();
         let mut identities = self.keys.clone();
@@ -344,12 +349,18 @@ impl Login {
         identities
     }
 
+    /// Known hosts in the block replace those of the OpenSSH configuration, but not its
+    /// revocations.
     fn known_hosts(&self, config: &HostConfig) -> Vec<KnownHosts> {
-        match &config.known_hosts_files {
-            _ if !self.known_hosts.is_empty() => self.known_hosts.clone(),
-            Some(files) => files.iter().cloned().map(KnownHosts::File).collect(),
-            None => vec![KnownHosts::File(expand_home("~/.ssh/known_hosts"))],
+        let files = config.known_hosts_files.iter().cloned();
+        let mut sources = self.known_hosts.clone();
+        if sources.is_empty() {
+            sources.extend(files.map(KnownHosts::File));
+        } else if config.is_from_file {
+            sources.extend(files.map(KnownHosts::RevocationsIn));
         }
+        sources.extend(config.revoked_host_keys.clone().map(KnownHosts::RevokedKeys));
+        sources
     }
 
     fn bastion(&self, config: HostConfig, previous: Option<Bastion>) -> Bastion {

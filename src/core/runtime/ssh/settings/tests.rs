@@ -40,11 +40,12 @@ fn first_key(target: &SshTarget) -> String {
 fn node_overrides_block_and_block_overrides_openssh_config() {
     let config =
         b"Host db\n HostName %h.example\n User ops\n Port 2200\n IdentityFile /keys/%r@%h\n \
-                   UserKnownHostsFile \"/my hosts\" /more\n HostKeyAlias shop\n";
+                   UserKnownHostsFile \"/my hosts\" / /dev/null\n GlobalKnownHostsFile none\n \
+                   HostKeyAlias shop\n";
     let found = target(config, &Connection::default(), &node("db")).expect("a target");
     assert_eq!((&*found.host, found.user(), found.port), ("db.example", "ops", 2200));
     assert_eq!(first_key(&found), "/keys/ops@db.example");
-    let files = ["/my hosts", "/more"].map(|file| KnownHosts::File(file.into()));
+    let files = ["/my hosts", "/dev/null"].map(|file| KnownHosts::File(file.into()));
     assert_eq!(found.profile.known_hosts, files);
     assert_eq!(found.profile.host_key_alias.as_deref(), Some("shop"));
 
@@ -60,6 +61,55 @@ fn node_overrides_block_and_block_overrides_openssh_config() {
 
     let found = target(config, &Connection::default(), &node("other")).expect("a target");
     assert_eq!((found.user(), found.port), ("root", 22));
+}
+
+#[test]
+#[ignore = "needs ssh; runs in `cargo lab test`"]
+fn defaults_hide_nothing_that_the_file_selects() {
+    let options = "IdentityFile /keys/%r\n UserKnownHostsFile /hosts\n";
+    for (selection, user) in [
+        ("Match final host db\n User ops", "ops"),
+        (
+            "CanonicalizeHostname yes\nHost db\n HostName 192.0.2.1\nHost 192.0.2.1\n User ops",
+            "ops",
+        ),
+        ("Match user root", "root"),
+        // Without a second pass, the last block does not match.
+        ("Host 192.0.2.1\n User ops\nHost db\n HostName 192.0.2.1", "root"),
+    ] {
+        let config = format!("{selection}\n {options}");
+        let found =
+            target(config.as_bytes(), &Connection::default(), &node("db")).expect("a target");
+        assert_eq!((found.user(), first_key(&found)), (user, format!("/keys/{user}")), "{config}");
+        assert_eq!(found.profile.known_hosts[0], KnownHosts::File("/hosts".into()), "{config}");
+    }
+}
+
+#[test]
+#[ignore = "needs ssh; runs in `cargo lab test`"]
+fn a_path_that_cannot_be_expanded_does_not_fail_the_others() {
+    let config =
+        b"HostKeyAlias shop\nIdentityFile /keys/%k\nIdentityFile /${NOT_SET_IN_TESTS}/id\n\
+                   CertificateFile /%Z\n";
+    let found = target(config, &Connection::default(), &node("db")).expect("a target");
+    assert_eq!(first_key(&found), "/keys/shop");
+}
+
+#[test]
+#[ignore = "needs ssh; runs in `cargo lab test`"]
+fn revocations_apply_beside_the_known_hosts_of_the_block() {
+    let config =
+        b"UserKnownHostsFile /hosts\nGlobalKnownHostsFile /dev/null\nRevokedHostKeys /lost\n";
+    let mut block = Connection::default();
+    block.login.known_hosts_file = "/own".into();
+    let found = target(config, &block, &node("db")).expect("a target");
+    let expected = [
+        KnownHosts::File("/own".into()),
+        KnownHosts::RevocationsIn("/hosts".into()),
+        KnownHosts::RevocationsIn("/dev/null".into()),
+        KnownHosts::RevokedKeys("/lost".into()),
+    ];
+    assert_eq!(found.profile.known_hosts, expected);
 }
 
 #[test]
