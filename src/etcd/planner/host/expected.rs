@@ -3,7 +3,7 @@
 use formats::{
     name::Name,
     pki::revocation::{copy_path, crl_path, list_path, parse, render},
-    unit_state::LoadState,
+    unit_state::{LoadState, UnitFileState},
 };
 
 use crate::{
@@ -54,6 +54,11 @@ impl HostFacts {
             Item::Link { path, target, .. } => {
                 let link = self.expect_path(owner, &path, FileKind::Link, Access::root(0o777));
                 link.link_target = target;
+                // Such a link is what enables a unit.
+                let name = path.rsplit_once(".wants/").map(|(_, name)| name);
+                if let Some(unit) = name.and_then(|name| self.units.get_mut(name)) {
+                    unit.unit_file_state = UnitFileState::Enabled;
+                }
             }
             Item::Owned { path, user, group, mode } => {
                 self.expect_owner(owner, &path, Access { user: &user, group, mode });

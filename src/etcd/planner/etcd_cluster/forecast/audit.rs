@@ -12,8 +12,10 @@ use crate::{
         expect::{expect, without_member_id},
         forecast::stages::with_its_wait,
         plan::Plan,
+        state::cluster::ClusterState,
         step::Step,
     },
+    name::NodeKey,
     observation::observed::Observed,
 };
 
@@ -54,7 +56,8 @@ impl Audit {
         }
         let observed = comparable(plan);
         let mut expected = Vec::new();
-        for steps in [after.clone(), with_its_wait(&last)] {
+        let returned = [after.clone(), returned_by_themselves(desired, &before, facts)].concat();
+        for steps in [returned, after.clone(), with_its_wait(&last)] {
             expected.extend(possible_plans(run, desired, steps, before.clone(), facts));
         }
         // While only some members are back, the steps that wait for the others are missing.
@@ -97,6 +100,17 @@ fn possible_plans(
         }
         steps = wait;
     }
+}
+
+/// The wait for members that systemd kept restarting, and that have come back. A repair of their
+/// files may or may not be in time for the next attempt.
+fn returned_by_themselves(desired: &Desired, before: &Observed, now: &Observed) -> Vec<Step> {
+    let state = ClusterState::new(desired, before);
+    let has_returned = |key: &&NodeKey| {
+        state.unit(key).is_some_and(|unit| unit.is_up() && !unit.is_active()) && now.is_healthy(key)
+    };
+    let nodes: Vec<NodeKey> = state.nodes().filter(has_returned).cloned().collect();
+    if nodes.is_empty() { Vec::new() } else { vec![Step::AwaitHealthy { nodes }] }
 }
 
 /// The first step that ends a wave, if it is a wait.
