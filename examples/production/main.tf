@@ -1,8 +1,13 @@
 # A cluster that meets the production checklist. Mount an SSD at /srv/etcd on each member's host first.
 
+locals {
+  nodes = { for key, host in var.hosts : key => { host = host, zone = lookup(var.zones, key, null) } }
+}
+
+# The standby, node 2, belongs in another zone than node 1. A plan warns if it is not.
 resource "etcd_step_ca" "main" {
   name        = "main"
-  nodes       = { for key in ["1", "2"] : key => { host = var.hosts[key] } }
+  nodes       = { for key in ["1", "2"] : key => local.nodes[key] }
   active_node = "1"
 
   read_only_user = var.read_only_user
@@ -12,7 +17,7 @@ resource "etcd_cluster" "k8s" {
   name                 = "k8s"
   version              = "3.7.3"
   issuer               = etcd_step_ca.main.issuer
-  nodes                = { for key, host in var.hosts : key => { host = host } }
+  nodes                = local.nodes
   data_dir             = "/srv/etcd"
   quota_backend_bytes  = 4 * 1024 * 1024 * 1024
   defragmentation_hour = 3

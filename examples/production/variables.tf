@@ -3,6 +3,12 @@ variable "hosts" {
   type        = map(string)
 }
 
+variable "zones" {
+  description = "The rack or availability zone of each host, by node key, such as { \"1\" = \"rack-a\", \"2\" = \"rack-b\", \"3\" = \"rack-c\" }."
+  type        = map(string)
+  default     = {}
+}
+
 variable "client_hosts" {
   description = "The hosts of the application, by node key."
   type        = map(string)

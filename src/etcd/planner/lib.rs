@@ -30,6 +30,7 @@ mod properties;
 pub mod release;
 pub mod undo;
 pub mod units;
+pub mod zones;
 
 pub use formats::{
     digest,

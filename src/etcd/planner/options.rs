@@ -13,6 +13,7 @@ mod token;
 mod unusable;
 mod value;
 
+pub(crate) use chosen::attribute_of;
 use model::AttributeName;
 use semver::Version;
 
@@ -23,7 +24,6 @@ pub use self::{
     config::{OptionAttributes, OptionsConfig},
     page::page,
 };
-pub(crate) use chosen::attribute_of;
 
 /// One option of etcd.
 #[derive(Clone, Copy, Debug)]
@@ -242,7 +242,7 @@ const OPTIONS: &[EtcdOption] = &[
     managed("name", "it is derived from name and the node key"),
     managed("data-dir", "use data_dir"),
     managed("listen-client-urls", "use address, client_address and client_port"),
-    managed("advertise-client-urls", "use advertise and client_port"),
+    managed("advertise-client-urls", "use advertise, client_advertise and client_port"),
     managed("listen-peer-urls", "use address and peer_port"),
     managed("initial-advertise-peer-urls", "use advertise and peer_port"),
     attribute(

@@ -16,6 +16,7 @@ pub(crate) fn healthy(name: &str) -> Cluster {
         node: format!("{number}"),
         host: format!("10.0.1.1{number}"),
         client_url: format!("https://10.0.1.1{number}:2379"),
+        zone: None,
         role: if number == 1 { "leader" } else { "follower" },
         version: "3.5.35".to_owned(),
         database_bytes: 21 << 20,
@@ -25,6 +26,7 @@ pub(crate) fn healthy(name: &str) -> Cluster {
         name: name.to_owned(),
         healthy_members: 3,
         tolerated_failures: 1,
+        zones: planner::zones::ZoneTolerance::default(),
         leader: Some("1".to_owned()),
         versions: vec!["3.5.35".to_owned()],
         database_bytes: 21 << 20,
@@ -56,6 +58,7 @@ pub(crate) fn degraded(name: &str) -> Cluster {
         health: Health::Warning,
         healthy_members: 2,
         tolerated_failures: 0,
+        zones: planner::zones::ZoneTolerance::default(),
         drift: vec![sentence.to_owned()],
         problems: vec![problem(Health::Warning, sentence)],
         ..cluster
@@ -87,6 +90,7 @@ pub(crate) fn every_health() -> Fleet {
         node: "3".to_owned(),
         host: "10.0.1.13".to_owned(),
         client_url: "https://10.0.1.13:2379".to_owned(),
+        zone: None,
         ..billing.members[1].clone()
     };
     billing.members[0].role = "follower";
@@ -121,6 +125,7 @@ pub(crate) fn fleet(clusters: Vec<Cluster>) -> Fleet {
         host: "10.0.1.10".to_owned(),
         consumers: Some(vec!["k8s".to_owned()]),
         expires_at: Some(Timestamp(NOW.0 + 3650 * DAY_MS)),
+        zones: planner::zones::ZoneTolerance::default(),
         standbys: vec![Standby {
             node: "2".to_owned(),
             host: "10.0.1.11".to_owned(),

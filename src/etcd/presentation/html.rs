@@ -128,7 +128,8 @@ fn details(cluster: &Cluster, now: Timestamp) -> Markup {
                 (badge(cluster.health)) " " strong { (cluster.name) } " "
                 span.quiet {
                     (count(cluster.members.len(), "member"))
-                    ", fault tolerance " (cluster.tolerated_failures)
+                    ", fault tolerance "
+                    (tables::with_zones(cluster.tolerated_failures.to_string(), &cluster.zones))
                 }
             }
             div {

@@ -3,6 +3,7 @@
 use planner::{
     etcd_status::{Authority, Backup, Cluster, Fleet, Health, Member, TalosCluster, Timestamp},
     units::{ago, duration, size, until},
+    zones::ZoneTolerance,
 };
 
 pub(crate) struct Table {
@@ -30,6 +31,7 @@ pub(crate) fn clusters(fleet: &Fleet) -> Table {
             (bytes > 0).then(|| format!("{} ({}%)", size(bytes), cluster.used_percent()));
         let is_observed = cluster.members.iter().any(|member| member.role != "unknown");
         let members = format!("{} of {}", cluster.healthy_members, cluster.members.len());
+        let members = with_zones(members, &cluster.zones);
         let nothing = if is_observed { "none" } else { "unknown" };
         vec![
             Cell::Health(cluster.health),
@@ -64,6 +66,7 @@ pub(crate) fn clusters(fleet: &Fleet) -> Table {
 pub(crate) fn authorities(fleet: &Fleet) -> Table {
     let row = |authority: &Authority| {
         let standbys = authority.standbys.iter().map(|one| format!("{} ({})", one.host, one.state));
+        let standbys = joined(&standbys.collect::<Vec<_>>()).unwrap_or_else(|| "none".to_owned());
         // Only the host that took a backup has a record of it.
         let lacks_schedule = authority.backups.is_empty() && authority.health != Health::Unknown;
         let without_backup = if lacks_schedule { "no schedule" } else { "unknown" };
@@ -73,7 +76,7 @@ pub(crate) fn authorities(fleet: &Fleet) -> Table {
             authority.host.as_str().into(),
             text_or(authority.consumers.as_ref().map(|names| names.len().to_string()), "unknown"),
             text_or(authority.expires_at.map(|at| until(at.0, fleet.seen_at.0)), "unknown"),
-            text_or(joined(&standbys.collect::<Vec<_>>()), "none"),
+            with_zones(standbys, &authority.zones).into(),
             text_or(last_backup(&authority.backups, fleet), without_backup),
         ]
     };
@@ -106,7 +109,10 @@ pub(crate) fn members(cluster: &Cluster, now: Timestamp) -> Table {
     let row = |member: &Member| {
         vec![
             member.node.as_str().into(),
-            member.host.as_str().into(),
+            match &member.zone {
+                Some(zone) => format!("{} ({zone})", member.host).into(),
+                None => member.host.as_str().into(),
+            },
             member.role.into(),
             member.version.as_str().into(),
             text_or((member.database_bytes > 0).then(|| size(member.database_bytes)), ""),
@@ -118,6 +124,11 @@ pub(crate) fn members(cluster: &Cluster, now: Timestamp) -> Table {
         columns: &["Node", "Host", "Role", "Version", "Database", "Uptime", "Client URL"],
         rows: cluster.members.iter().map(row).collect(),
     }
+}
+
+/// Appends which zones may fail, if nodes have any.
+pub(crate) fn with_zones(text: String, zones: &ZoneTolerance) -> String {
+    if zones.has_zones() { format!("{text}; {zones}") } else { text }
 }
 
 fn text_or(text: Option<String>, fallback: &str) -> Cell {

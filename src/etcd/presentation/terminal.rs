@@ -50,7 +50,7 @@ pub fn cluster(cluster: &Cluster, now: Timestamp, style: Style) -> String {
     let mut fields = vec![
         field("Cluster", cluster.name.clone()),
         vec!["Health".into(), Cell::Health(cluster.health)],
-        field("Members", members),
+        field("Members", tables::with_zones(members, &cluster.zones)),
         field("Database", database),
         field("Next expiry", expiry),
     ];

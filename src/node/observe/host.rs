@@ -3,11 +3,16 @@
 use std::{
     collections::{BTreeMap, HashMap},
     fs,
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket},
+    net::{IpAddr, Ipv6Addr},
     sync::LazyLock,
 };
 
-use crate::{clock, files::root::Root, proto::Host, system::command};
+use crate::{
+    clock,
+    files::root::Root,
+    proto::Host,
+    system::{command, route},
+};
 
 /// Queried once for all resources of a run; 0 without systemd.
 static SYSTEMD_VERSION: LazyLock<u32> = LazyLock::new(|| {
@@ -35,19 +40,9 @@ pub(super) fn fact(root: &Root) -> Host {
     }
 }
 
-/// The source addresses that the kernel would use to reach `peers`. Connecting a UDP socket selects
-/// a route without sending anything.
+/// The source addresses that the kernel would use to reach `peers`.
 pub(super) fn sources(peers: &[String]) -> Vec<String> {
-    let source = |peer: &String| {
-        let peer: IpAddr = peer.parse().ok()?;
-        let any: IpAddr = match peer {
-            IpAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
-            IpAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
-        };
-        let socket = UdpSocket::bind((any, 0)).ok()?;
-        socket.connect((peer, 9)).ok()?;
-        Some(socket.local_addr().ok()?.ip().to_string())
-    };
+    let source = |peer: &String| Some(route::source(peer.parse().ok()?)?.to_string());
     let mut found: Vec<String> = peers.iter().filter_map(source).collect();
     found.sort();
     found.dedup();

@@ -9,6 +9,7 @@ mod etcd;
 mod file;
 mod firewall;
 mod host;
+mod links;
 mod listener;
 mod owner;
 mod peer_port;
@@ -23,6 +24,8 @@ mod v2_keys;
 
 use std::{sync::Arc, time::Duration};
 
+pub(crate) use alarms::has_alarm;
+pub(crate) use etcd::{fact as member, health, member as etcd_member};
 use formats::unit_state::ActiveState;
 use tokio::task::{self, JoinError};
 
@@ -36,9 +39,6 @@ use crate::{
     state::{audit_log, journal, ledger::Ledger},
     system::{account, port, unit},
 };
-
-pub(crate) use alarms::has_alarm;
-pub(crate) use etcd::{fact as member, health, member as etcd_member};
 
 /// Collects all requested facts concurrently.
 pub(crate) async fn observe(
@@ -67,6 +67,7 @@ pub(crate) async fn observe(
     let units = task::spawn_blocking({
         let names = request.units.clone();
         let reasons = request.reasons.clone();
+        let peer_errors = request.peer_errors.clone();
         let root = root.clone();
         let listeners = request.listeners.clone();
         let ledger = Arc::clone(&ledger);
@@ -74,6 +75,7 @@ pub(crate) async fn observe(
         move || {
             let mut facts = unit::facts(&names)?;
             unit::explain(&mut facts, &reasons);
+            unit::add_peer_errors(&mut facts, &peer_errors);
             for fact in &mut facts {
                 owner::add_loaded_edits(&root, &ledger, fact, &files);
             }
@@ -94,8 +96,12 @@ pub(crate) async fn observe(
         move || firewall::fact(&root, &address)
     });
     let dials = dial::all(root, &request.dials);
-    let names = resolve::unresolved(root, &request.names);
-    let (etcd, cas, issuers, host, units, local, dials, unresolved) =
+    let names = async {
+        let (resolved, unresolved) = resolve::all(root, &request.names).await;
+        let name_answers = resolve::answers(root, &request.name_probes, &resolved).await;
+        ObserveResponse { resolved, unresolved, name_answers, ..ObserveResponse::default() }
+    };
+    let (etcd, cas, issuers, host, units, local, dials, names) =
         tokio::join!(members, cas, issuers, host, units, local, dials, names);
     let mut response = local.map_err(|error| panicked(&error))??;
     // The error of the last renewal dry run may be fixed by now, so retry it. Only a refresh, which
@@ -115,7 +121,9 @@ pub(crate) async fn observe(
     response.cut_off = dials.cut_off;
     response.accepted = dials.accepted;
     response.refused = dials.refused;
-    response.unresolved = unresolved;
+    response.resolved = names.resolved;
+    response.unresolved = names.unresolved;
+    response.name_answers = names.name_answers;
     response.cas = cas.into_iter().collect::<Result<_, _>>()?;
     response.issuers = issuers;
     for query in &request.peer_ports {

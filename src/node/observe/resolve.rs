@@ -1,31 +1,59 @@
 //! How this host resolves the names of other members.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeSet, HashMap},
     net::{IpAddr, SocketAddr},
     time::Duration,
 };
 
+use formats::endpoint::Endpoint;
 use futures::future::join_all;
 use tokio::task;
 
-use crate::{files::root::Root, system::command};
+use super::etcd;
+use crate::{
+    files::root::Root,
+    proto::{NameProbe, ResolvedName},
+    system::command,
+};
 
 /// Long enough for the resolver to give up on its first name server, which takes five seconds.
 const TIMEOUT: Duration = Duration::from_secs(8);
 
-/// The names that do not resolve, sorted. A static binary cannot use the host's name service, so
-/// this runs `getent`. If that is not installed, nothing is reported.
-pub(super) async fn unresolved(root: &Root, names: &[String]) -> Vec<String> {
+/// The names that resolve, and those that do not, each sorted. A static binary cannot use the
+/// host's name service, so this runs `getent`. If that is not installed, nothing is reported.
+pub(super) async fn all(root: &Root, names: &[String]) -> (Vec<ResolvedName>, Vec<String>) {
+    let (mut resolved, mut unresolved) = (Vec::new(), Vec::new());
     let Some(getent) = getent(root) else {
-        return Vec::new();
+        return (resolved, unresolved);
     };
-    let lookups = names
-        .iter()
-        .map(|name| async { lookup(&getent, name).await.is_none().then(|| name.clone()) });
-    let mut names: Vec<String> = join_all(lookups).await.into_iter().flatten().collect();
-    names.sort();
-    names
+    let names: BTreeSet<&String> = names.iter().collect();
+    let results = join_all(names.iter().map(|name| lookup(&getent, name))).await;
+    for (name, addresses) in names.into_iter().cloned().zip(results) {
+        match addresses {
+            Some(addresses) => {
+                let addresses = addresses.iter().map(ToString::to_string).collect();
+                resolved.push(ResolvedName { name, addresses });
+            }
+            None => unresolved.push(name),
+        }
+    }
+    (resolved, unresolved)
+}
+
+/// The IDs of the members that answer at names which resolve to unexpected addresses, by URL.
+pub(super) async fn answers(
+    root: &Root,
+    probes: &[NameProbe],
+    resolved: &[ResolvedName],
+) -> HashMap<String, u64> {
+    let probes = probes.iter().map(|probe| async move {
+        let query = probe.member.as_ref()?;
+        let host = Endpoint::split(&query.endpoint)?.host;
+        resolved.iter().find(|one| one.name == host && !one.addresses.contains(&probe.address))?;
+        Some((query.endpoint.clone(), Box::pin(etcd::fact(root, query)).await.member_id))
+    });
+    join_all(probes).await.into_iter().flatten().collect()
 }
 
 /// The addresses behind "host:port". `None` if the host is a name that cannot be resolved.

@@ -5,4 +5,5 @@ pub(crate) mod command;
 pub(crate) mod latency;
 pub(crate) mod name_service;
 pub(crate) mod port;
+pub(crate) mod route;
 pub(crate) mod unit;

@@ -11,6 +11,7 @@ pub(crate) mod maintenance;
 pub(crate) mod members;
 pub(crate) mod monitoring;
 pub(crate) mod names;
+pub(crate) mod networks;
 pub(crate) mod nodes;
 pub(crate) mod peers;
 pub(crate) mod ports;

@@ -14,6 +14,7 @@ use super::{event::Setup, names, pki::Authority, restore::backup};
 pub(crate) struct Node {
     pub(crate) host: String,
     pub(crate) address: String,
+    pub(crate) client_address: Option<String>,
     /// The ID of the virtual machine, from which its host key follows.
     pub(crate) machine: String,
     /// The content of /etc/machine-id, which a clone shares with its original.
@@ -24,6 +25,7 @@ impl Node {
     pub(crate) fn at(host: String) -> Self {
         Self {
             address: host.clone(),
+            client_address: None,
             machine: format!("vm-{host}"),
             machine_id: format!("machine-{host}"),
             host,
@@ -123,7 +125,11 @@ impl Config {
     }
 
     pub(crate) fn client_url(&self, node: &Node) -> String {
-        format!("https://{}:{}", node.address, self.client_port)
+        format!(
+            "https://{}:{}",
+            node.client_address.as_ref().unwrap_or(&node.address),
+            self.client_port
+        )
     }
 
     /// Whether `other` lacks one of these nodes, or has it on another host.

@@ -324,7 +324,7 @@ impl World {
         from: &NodeKey,
         query: Option<&EtcdQuery>,
     ) -> CallResult<NodeKey> {
-        let endpoint = names::resolve(query.map_or("", |query| &query.endpoint));
+        let endpoint = self.resolve(query.map_or("", |query| &query.endpoint));
         let is_there = |key: &&NodeKey| {
             *key != from
                 && self.nodes[*key]

@@ -165,9 +165,7 @@ impl World {
                 "SSH is unreachable"
             }
             Fault::PowerOff => {
-                self.host(key).is_powered = false;
-                self.host(key).locks.clear();
-                self.unit(key).process = None;
+                self.power_off(key);
                 "powered off"
             }
             Fault::ClientWrite => {

@@ -43,7 +43,7 @@ impl World {
         response: &mut ObserveResponse,
     ) {
         for dial in dials {
-            let resolved = names::resolve(dial);
+            let resolved = self.resolve(dial);
             let (address, port) = resolved.rsplit_once(':').unwrap_or_default();
             let found = self
                 .nodes
@@ -57,7 +57,7 @@ impl World {
             let drops = host.firewall.as_ref().is_some_and(|firewall| !firewall.rejects);
             let is_held =
                 host.held_ports.get(&resolved).is_some_and(|until_ms| self.now_ms < *until_ms);
-            if !host.is_powered || (is_blocked && drops) {
+            if !host.is_powered || !self.is_linked(from, key) || (is_blocked && drops) {
                 response.cut_off.insert(dial.clone(), "timed out".to_owned());
             } else if is_blocked || (self.listener(key, port).is_none() && !is_held) {
                 response.refused.push(dial.clone());

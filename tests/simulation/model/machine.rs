@@ -27,6 +27,12 @@ impl World {
         format!("10.0.2.{}", self.added_hosts)
     }
 
+    pub(crate) fn power_off(&mut self, key: &NodeKey) {
+        self.host(key).is_powered = false;
+        self.host(key).locks.clear();
+        self.unit(key).process = None;
+    }
+
     /// Changes a machine, and the cluster's node on it.
     fn change_machine(&mut self, key: &NodeKey, node: Node) {
         if let Some(configured) = self.desired.nodes.get_mut(key) {

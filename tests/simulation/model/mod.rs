@@ -24,6 +24,7 @@ pub(crate) mod restore;
 pub(crate) mod site;
 pub(crate) mod staging;
 pub(crate) mod takeover;
+pub(crate) mod topology;
 pub(crate) mod world;
 
 use std::sync::{Arc, Mutex};

@@ -132,7 +132,16 @@ impl World {
             ..ObserveResponse::default()
         };
         self.probe_firewalls(key, &request.dials, &mut response);
+        self.look_up_names(key, request, &mut response);
         response
+    }
+
+    /// The peer URL stands in for that of a member that is down. Only its host is read.
+    fn advertised_client_url(&self, member: &Member) -> String {
+        let mut processes = self.hosts.keys().filter_map(|key| self.process(key));
+        let process = processes.find(|process| process.member_id == member.id);
+        let urls = process.and_then(|process| process.options.get("advertise-client-urls"));
+        urls.map_or(&*member.peer_url, |urls| urls.trim_matches('"')).to_owned()
     }
 
     /// A process of the model needs no time to load its database.
@@ -242,7 +251,7 @@ impl World {
 
     /// Answers a query of the helper on `from`, for its local member or for one on another host.
     pub(crate) fn query_etcd(&self, from: &NodeKey, query: &EtcdQuery) -> EtcdFact {
-        let endpoint = &names::resolve(&query.endpoint);
+        let endpoint = &self.resolve(&query.endpoint);
         if query.is_peer_url {
             let mut processes = self.nodes.keys().filter_map(|key| self.process(key));
             return EtcdFact {
@@ -256,6 +265,7 @@ impl World {
             let urls = self.process(key).map(|process| &process.options["listen-client-urls"]);
             urls.is_some_and(|urls| urls.contains(endpoint))
                 && !self.is_blocked(key, endpoint)
+                && self.is_linked(from, key)
                 && !self.hosts[*key].has_lost_address(endpoint)
         };
         let other = self.nodes.keys().find(|key| !is_local && is_there(key));
@@ -307,6 +317,7 @@ impl World {
                 .revision,
             database_size_bytes: self.file_bytes(key),
             database_size_in_use_bytes: self.used_bytes(),
+            links: query.links.then(|| self.links(key)),
             ..EtcdFact::default()
         };
         if let Some(revision) = query.hash_revision.filter(|_| fact.linearizable) {
@@ -330,11 +341,10 @@ impl World {
                 id: member.id,
                 name: member.name.clone(),
                 peer_urls: vec![member.peer_url.clone()],
-                // The provider only checks whether there is one.
                 client_urls: Vec::from_iter(
                     self.confirmed_members
                         .contains(&member.id)
-                        .then(|| format!("https://{}", member.name)),
+                        .then(|| self.advertised_client_url(member)),
                 ),
                 is_learner: member.is_learner,
             };

@@ -28,6 +28,7 @@ use super::{
     names,
     pki::{Authority, Ca, Certificate, Tls},
     staging::Staged,
+    topology::Topology,
 };
 use crate::random::Random;
 
@@ -333,6 +334,7 @@ pub(crate) struct World {
     pub(crate) lost_site: Option<Arc<Self>>,
     /// That world while its hosts answer again.
     pub(crate) returned_site: Option<Shared>,
+    pub(crate) topology: Topology,
     /// Every snapshot is damaged on its way to a host.
     pub(crate) damages_transfers: bool,
     /// Whether the hosts' access key may read manifests.
@@ -464,6 +466,7 @@ impl World {
             lost_hosts: Vec::new(),
             lost_site: None,
             returned_site: None,
+            topology: Topology::default(),
             damages_transfers: false,
             hosts_read_bucket: false,
             recovered: None,
@@ -562,7 +565,7 @@ impl World {
         let is_there = |member: &&Member| {
             let mut addresses = node.addresses().into_iter();
             addresses
-                .any(|address| names::resolve(&member.peer_url).contains(&format!("//{address}:")))
+                .any(|address| self.resolve(&member.peer_url).contains(&format!("//{address}:")))
         };
         let listed = self.member_list.iter().find(is_there);
         listed.map_or_else(|| self.desired.peer_url(node), |member| member.peer_url.clone())

@@ -116,6 +116,16 @@ impl Blueprint {
             if self.has(Feature::Names) && address == CLUSTER {
                 entry["advertise"] = names::dns_name(&node.address).into();
             }
+            if let Some(zone) = world.topology.zones.get(&key) {
+                entry["zone"] = zone.as_str().into();
+            }
+            let name = format!("etcd-{key}.example");
+            if address == CLUSTER && world.topology.records.contains_key(&name) {
+                entry["advertise"] = name.into();
+            }
+            if let Some(own) = &node.client_address {
+                entry["client_address"] = own.as_str().into();
+            }
             (key.to_string(), entry)
         };
         self.hosts(world, address).into_iter().map(entry).collect()

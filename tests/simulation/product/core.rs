@@ -4,81 +4,21 @@
 use model::Value;
 use property::assert_error;
 use serde_json::{Value as Json, json};
-use tests::random::Random;
 
 use super::{
     blueprint::{Blueprint, CA, CA_HOST, CLIENT_HOST, CLUSTER, STANDBY_HOST, key},
     run::SETTLE,
     script::Feature,
+    workspace::run,
 };
 use crate::{
-    cli::{
-        Cli, Configuration, State,
-        process::ApplyError,
-        values::{UNKNOWN, dynamic},
-    },
+    cli::values::{UNKNOWN, dynamic},
     model::{
         config::Node,
-        event::Setup,
         fault::Fault,
         world::{Shared, locked},
     },
 };
-
-/// A working directory with a CA, a cluster and a backup schedule.
-struct Workspace {
-    world: Shared,
-    cli: Cli,
-    configuration: Configuration,
-    state: State,
-}
-
-fn run(test: impl AsyncFnOnce(Workspace)) {
-    crate::model::run(Setup::of_three("3.7.3", 1), Random::new(0), async |world| {
-        locked(&world).assign_new_host(&key(CA_HOST));
-        let configuration = Blueprint::default().render(&locked(&world));
-        let cli = Cli::new(&world);
-        Box::pin(test(Workspace { world, cli, configuration, state: State::new() })).await;
-    });
-}
-
-impl Workspace {
-    fn cluster(&mut self) -> &mut Json {
-        self.configuration.get_mut(CLUSTER).expect("a cluster")
-    }
-
-    fn set_snapshot_count(&mut self, count: i64) {
-        self.cluster()["snapshot_count"] = count.into();
-        locked(&self.world).desired.snapshot_count = count.try_into().expect("a count");
-    }
-
-    /// Returns what the plan has said about the cluster.
-    async fn apply(&mut self) -> Result<String, ApplyError> {
-        let plan = self.cli.plan(&self.configuration, &self.state, &[]).await?;
-        self.cli.apply(&plan, &mut self.state, None).await?;
-        tokio::time::sleep(SETTLE).await;
-        Ok(plan.text(CLUSTER))
-    }
-
-    /// Applies, and keeps the state from before.
-    async fn apply_unsaved(&mut self) {
-        let before = self.state.clone();
-        self.apply().await.expect("an apply");
-        self.state = before;
-    }
-
-    async fn expect_refusal(&self, words: &str) {
-        match self.cli.plan(&self.configuration, &self.state, &[]).await {
-            Err(ApplyError::Refused(text)) => assert!(text.contains(words), "{text}"),
-            _ => panic!("the plan is not refused"),
-        }
-    }
-
-    async fn expect_no_change(&self) {
-        let plan = self.cli.plan(&self.configuration, &self.state, &[]).await.expect("a plan");
-        assert!(plan.is_empty(), "{:?}", plan.changes.keys());
-    }
-}
 
 #[test]
 fn an_unsaved_ca_is_resumed_until_a_finished_cluster_uses_it() {

@@ -10,9 +10,11 @@ mod defaults;
 mod doctor;
 mod events;
 mod mistakes;
+mod networks;
 mod recoveries;
 mod run;
 mod script;
+mod workspace;
 
 use std::{collections::BTreeSet, fmt::Write as _, fs, ops::RangeBounds, path::Path};
 

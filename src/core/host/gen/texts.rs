@@ -21,6 +21,14 @@ impl Sent for proto::ObserveRequest {
         self.peer_ports.make_printable();
         self.listen_on.make_printable();
         self.progress_of.make_printable();
+        self.name_probes.make_printable();
+        self.peer_errors.make_printable();
+    }
+}
+impl Sent for proto::NameProbe {
+    fn make_printable(&mut self) {
+        self.member.make_printable();
+        self.address.make_printable();
     }
 }
 impl Sent for proto::ListenerQuery {
@@ -227,6 +235,19 @@ impl Sent for proto::ObserveResponse {
         self.ca_backup_jobs.make_printable();
         self.progress.make_printable();
         self.installation.make_printable();
+        self.resolved.make_printable();
+        self.name_answers.make_printable();
+    }
+}
+impl Sent for proto::ResolvedName {
+    fn make_printable(&mut self) {
+        self.name.make_printable();
+        self.addresses.make_printable();
+    }
+}
+impl Sent for proto::Links {
+    fn make_printable(&mut self) {
+        self.active_peers.make_printable();
     }
 }
 impl Sent for proto::ProgressFact {
@@ -306,6 +327,7 @@ impl Sent for proto::UnitFact {
         self.invocation_id.make_printable();
         self.loaded_edits.make_printable();
         self.deleted_drop_ins.make_printable();
+        self.peer_errors.make_printable();
     }
 }
 impl Sent for proto::LoadedEdit {
@@ -365,6 +387,7 @@ impl Sent for proto::EtcdFact {
         self.presented_name.make_printable();
         self.has_authentication.make_printable();
         self.position.make_printable();
+        self.links.make_printable();
     }
 }
 impl Sent for proto::EtcdMember {

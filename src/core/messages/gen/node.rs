@@ -74,6 +74,21 @@ pub struct ObserveRequest {
     /// cluster that it is backing up. If set, the response has only `progress`.
     #[prost(string, tag = "48")]
     pub progress_of: ::prost::alloc::string::String,
+    #[prost(message, repeated, tag = "49")]
+    pub name_probes: ::prost::alloc::vec::Vec<NameProbe>,
+    /// Units of running members, whose recent errors about their peers are read from the journal.
+    #[prost(string, repeated, tag = "50")]
+    pub peer_errors: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// Who answers at the URL of another member. It is queried only if its name resolves, and not to
+/// `address`: that is either NAT or a wrong record.
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct NameProbe {
+    #[prost(message, optional, tag = "1")]
+    pub member: ::core::option::Option<EtcdQuery>,
+    #[prost(string, tag = "2")]
+    pub address: ::prost::alloc::string::String,
 }
 /// The listen addresses of a member.
 #[allow(clippy::all)]
@@ -157,6 +172,9 @@ pub struct EtcdQuery {
     /// Also hash the keys at this revision, or at the current one for 0.
     #[prost(int64, optional, tag = "13")]
     pub hash_revision: ::core::option::Option<i64>,
+    /// Also read from the member's metrics with which peers it is connected.
+    #[prost(bool, tag = "14")]
+    pub links: bool,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1088,6 +1106,27 @@ pub struct ObserveResponse {
     /// Set if owners were requested.
     #[prost(message, optional, tag = "193")]
     pub installation: ::core::option::Option<InstallationFact>,
+    /// The other requested names.
+    #[prost(message, repeated, tag = "194")]
+    pub resolved: ::prost::alloc::vec::Vec<ResolvedName>,
+    /// The ID of the member that answered each of the `name_probes` that was made, by URL; 0 if none.
+    #[prost(map = "string, uint64", tag = "195")]
+    pub name_answers: ::std::collections::HashMap<::prost::alloc::string::String, u64>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ResolvedName {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(string, repeated, tag = "2")]
+    pub addresses: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Links {
+    /// The IDs of the members with which a member has a working connection.
+    #[prost(uint64, repeated, tag = "1")]
+    pub active_peers: ::prost::alloc::vec::Vec<u64>,
 }
 /// In revisions for a replay, and otherwise in bytes.
 #[allow(clippy::all)]
@@ -1432,6 +1471,12 @@ pub struct UnitFact {
     /// Those of `drop_ins` that no longer exist. They stay in effect until systemd is reloaded.
     #[prost(string, repeated, tag = "25")]
     pub deleted_drop_ins: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// If requested, the last distinct errors of a member about its peers, one on each line.
+    #[prost(string, tag = "26")]
+    pub peer_errors: ::prost::alloc::string::String,
+    /// Whether one of them is a timeout on an established connection.
+    #[prost(bool, tag = "27")]
+    pub has_stalled_peer: bool,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1612,6 +1657,9 @@ pub struct EtcdFact {
     /// Set for a voter with quorum.
     #[prost(message, optional, tag = "53")]
     pub position: ::core::option::Option<LogPosition>,
+    /// Set if it was requested, and the member has served its metrics.
+    #[prost(message, optional, tag = "54")]
+    pub links: ::core::option::Option<Links>,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

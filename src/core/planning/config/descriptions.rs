@@ -39,7 +39,7 @@ pub fn describe_nodes(summary: &str, items: &[&str]) -> String {
         "- `ssh_profile` (string): Name of the provider's `ssh_profile` block to use instead of \
          its `ssh` block.",
         "- `host_key` (string): Expected SSH host key, as a public key or a `SHA256:` \
-         fingerprint. If set, `known_hosts` is not consulted.",
+         fingerprint. If set, only the revocations in `known_hosts` apply.",
     ];
     let mut lines = vec![[&ssh[..], items].concat().join("\n")];
     for (name, ty) in nodes::MEMBERS {

@@ -1,6 +1,9 @@
 //! Entries of `nodes`: the user's configuration for a member or a CA on a host.
 
-use std::{collections::BTreeMap, net::IpAddr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
 
 use formats::name::NodeKey;
 use model::{AttributeName, Diagnostics, Path};
@@ -19,6 +22,12 @@ pub struct NodeConfig {
     pub address: Option<String>,
     /// The advertised name or address.
     pub advertise: Option<String>,
+    /// The IP address to listen on for clients.
+    pub client_address: Option<String>,
+    /// The name or address that is advertised to clients.
+    pub client_advertise: Option<String>,
+    /// The failure domain of the host.
+    pub zone: Option<String>,
     /// SSH port.
     pub port: Option<i64>,
     /// SSH user.
@@ -37,6 +46,9 @@ impl NodeConfig {
     pub const HOST: AttributeName = AttributeName::new("host");
     pub const ADDRESS: AttributeName = AttributeName::new("address");
     pub const ADVERTISE: AttributeName = AttributeName::new("advertise");
+    pub const CLIENT_ADDRESS: AttributeName = AttributeName::new("client_address");
+    pub const CLIENT_ADVERTISE: AttributeName = AttributeName::new("client_advertise");
+    pub const ZONE: AttributeName = AttributeName::new("zone");
     pub const PORT: AttributeName = AttributeName::new("port");
     pub const SSH_PROFILE: AttributeName = AttributeName::new("ssh_profile");
     pub const HOST_KEY: AttributeName = AttributeName::new("host_key");
@@ -62,10 +74,42 @@ pub struct Node {
     pub address: IpAddr,
     /// The advertised name or address.
     pub advertise: String,
+    /// The IP address for clients, if they have their own.
+    pub client_address: Option<IpAddr>,
+    /// The name or address that is advertised to clients, if they have their own.
+    pub client_advertise: Option<String>,
     /// Additional names for its server certificate.
     pub server_sans: Vec<String>,
     /// An ID that changes when the machine is replaced.
     pub machine: Option<String>,
+}
+
+impl Node {
+    /// The IP address to listen on for clients.
+    pub fn address_for_clients(&self) -> IpAddr {
+        self.client_address.unwrap_or(self.address)
+    }
+
+    /// The name or address that clients connect to.
+    pub fn name_for_clients(&self) -> &str {
+        self.client_advertise.as_deref().unwrap_or(&self.advertise)
+    }
+
+    /// The addresses that it listens on, for peers and for clients.
+    pub fn addresses(&self) -> BTreeSet<IpAddr> {
+        [self.address, self.address_for_clients()].into()
+    }
+
+    /// The names or addresses that it advertises, to peers and to clients.
+    pub fn advertised(&self) -> BTreeSet<&str> {
+        [&self.advertise, self.name_for_clients()].into()
+    }
+
+    /// What a server certificate needs for clients that have their own address or name.
+    pub fn client_sans(&self) -> impl Iterator<Item = String> {
+        let address = self.client_address.map(|address| address.to_string());
+        address.into_iter().chain(self.client_advertise.clone())
+    }
 }
 
 /// Resolves the addresses of all nodes. Diagnostics point at `nodes`.
@@ -119,16 +163,88 @@ pub fn resolve(
                 ),
             );
         }
+        let client_address = client_address_of(key, config, diagnostics);
+        let client_advertise = config.client_advertise.clone();
+        let client_advertise =
+            client_advertise.or_else(|| client_address.map(|own| own.to_string()));
         let node = Node {
             host: config.host.clone(),
             address,
+            client_address: client_address.filter(|own| *own != address),
+            client_advertise: client_advertise.filter(|own| *own != advertise),
             advertise,
             server_sans: config.server_sans.clone(),
             machine: config.machine.clone(),
         };
         nodes.insert(parsed, node);
     }
+    check_client_endpoints(&nodes, diagnostics);
+    check_zones(entries, diagnostics);
     nodes
+}
+
+fn client_address_of(
+    key: &str,
+    config: &NodeConfig,
+    diagnostics: &mut Diagnostics,
+) -> Option<IpAddr> {
+    let text = config.client_address.as_ref()?;
+    let detail = match text.parse() {
+        Ok(parsed) => match address::unusable(parsed) {
+            None => return Some(parsed),
+            Some(why) => {
+                format!("{parsed} {why}. Use the address at which clients reach the host.")
+            }
+        },
+        Err(_) if address::is_mistyped(text) => address::mistyped(text),
+        Err(_) if !address::is_name(text) => address::invalid(text),
+        Err(_) => format!(
+            "\"{text}\" is not an IP address. A name belongs in client_advertise, and \"all\" in \
+             the client_address of the cluster."
+        ),
+    };
+    let path = NodeConfig::path(key, NodeConfig::CLIENT_ADDRESS);
+    diagnostics.error(path, "Invalid client address", detail);
+    None
+}
+
+/// Refuses an address or a name for clients that another node has too.
+fn check_client_endpoints(nodes: &BTreeMap<NodeKey, Node>, diagnostics: &mut Diagnostics) {
+    for (key, node) in nodes {
+        for name in node.client_sans().collect::<BTreeSet<_>>() {
+            let has_it = |(other, its): &(&NodeKey, &Node)| {
+                let has_address = name.parse().is_ok_and(|own| its.addresses().contains(&own));
+                *other != key && (has_address || its.advertised().contains(name.as_str()))
+            };
+            if let Some((other, _)) = nodes.iter().find(has_it) {
+                diagnostics.error(
+                    NODES.key(key.as_str()),
+                    "Two nodes under one name",
+                    format!(
+                        "Nodes \"{key}\" and \"{other}\" both have {name}, but an endpoint must \
+                         lead to one member. The name of a load balancer belongs in server_sans."
+                    ),
+                );
+                return;
+            }
+        }
+    }
+}
+
+/// A zone appears in messages. Two spellings of one zone would count as two zones.
+fn check_zones(entries: &BTreeMap<String, NodeConfig>, diagnostics: &mut Diagnostics) {
+    let mut spellings = BTreeMap::new();
+    for (key, zone) in entries.iter().filter_map(|(key, node)| Some((key, node.zone.as_ref()?))) {
+        let first = *spellings.entry(zone.to_lowercase()).or_insert(zone);
+        let detail = if zone.chars().count() > 63 || zone.contains(char::is_control) {
+            "A zone is one line of at most 63 characters.".to_owned()
+        } else if first != zone {
+            format!("The zones \"{first}\" and \"{zone}\" differ only in case. Use one spelling.")
+        } else {
+            continue;
+        };
+        diagnostics.error(NodeConfig::path(key, NodeConfig::ZONE), "Invalid zone", detail);
+    }
 }
 
 /// Validates the key and the known members of a node that [`resolve`] does not get yet.
@@ -209,18 +325,17 @@ fn check_names(key: &str, config: &NodeConfig, diagnostics: &mut Diagnostics) {
             "The SSH port is a number from 1 to 65535.",
         );
     }
-    if let Some(advertise) = &config.advertise {
-        check_name(
-            NodeConfig::path(key, NodeConfig::ADVERTISE),
-            "Invalid name",
-            advertise,
-            diagnostics,
-        );
-        if let Some(why) = advertise.parse().ok().and_then(address::unusable) {
+    for (attribute, name, who) in [
+        (NodeConfig::ADVERTISE, &config.advertise, "Members"),
+        (NodeConfig::CLIENT_ADVERTISE, &config.client_advertise, "Clients"),
+    ] {
+        let Some(name) = name else { continue };
+        check_name(NodeConfig::path(key, attribute), "Invalid name", name, diagnostics);
+        if let Some(why) = name.parse().ok().and_then(address::unusable) {
             diagnostics.error(
-                NodeConfig::path(key, NodeConfig::ADVERTISE),
-                "Members cannot reach this address",
-                format!("{advertise} {why}, and it is the advertised address."),
+                NodeConfig::path(key, attribute),
+                format!("{who} cannot reach this address"),
+                format!("{name} {why}, and it is the advertised address."),
             );
         }
     }

@@ -18,10 +18,13 @@ use super::{
 };
 
 /// The attributes of a node, with their types.
-pub(super) const MEMBERS: [(&str, &str); 9] = [
+pub(super) const MEMBERS: [(&str, &str); 12] = [
     ("host", "string, required"),
     ("address", "string"),
     ("advertise", "string"),
+    ("client_address", "string"),
+    ("client_advertise", "string"),
+    ("zone", "string"),
     ("port", "number"),
     ("user", "string"),
     ("ssh_profile", "string"),
@@ -206,6 +209,9 @@ fn encode(node: &NodeConfig) -> Value {
         ("host", Value::string(&node.host)),
         ("address", text(&node.address)),
         ("advertise", text(&node.advertise)),
+        ("client_address", text(&node.client_address)),
+        ("client_advertise", text(&node.client_advertise)),
+        ("zone", text(&node.zone)),
         ("port", node.port.map_or(Value::Null, Value::integer)),
         ("user", text(&node.user)),
         ("ssh_profile", text(&node.ssh_profile)),
@@ -349,13 +355,20 @@ fn set(config: &mut NodeConfig, name: &str, value: &Value) -> bool {
         }
         "address" => &mut config.address,
         "advertise" => &mut config.advertise,
+        "client_address" => &mut config.client_address,
+        "client_advertise" => &mut config.client_advertise,
+        "zone" => {
+            let zone = text().map(|zone| formats::text::trim_value(&zone).to_owned());
+            config.zone = zone.clone().filter(|zone| !zone.is_empty());
+            return zone.is_some();
+        }
         "user" => &mut config.user,
         "ssh_profile" => &mut config.ssh_profile,
         "machine" => &mut config.machine,
         _ => &mut config.host_key,
     };
     *place = match name {
-        "address" | "advertise" => host(),
+        "address" | "advertise" | "client_address" | "client_advertise" => host(),
         "user" => text().map(|user| formats::text::trim_value(&user).to_owned()),
         _ => text(),
     };

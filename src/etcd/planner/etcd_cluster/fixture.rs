@@ -136,6 +136,7 @@ pub(crate) fn id(key: &NodeKey) -> u64 {
 
 fn members(desired: &Desired) -> Vec<MemberFact> {
     let member = |(key, node)| MemberFact {
+        client_host: None,
         id: id(key),
         name: names::member(&desired.name, key),
         peer_urls: vec![desired.peer_url(node)],

@@ -17,6 +17,8 @@ use crate::{
 pub enum Removal {
     /// Its data is lost.
     Lost,
+    /// Its node moves to another host, and keeps its peer URL.
+    SharesPeerUrl,
     /// Its data differs from that of a quorum.
     Corrupt,
     /// Its data moves to other directories. Holds the further failures tolerated meanwhile.
@@ -321,7 +323,9 @@ impl Step {
             Self::SetDataAside { node } => Disruption::SetDataAside { node },
             Self::ChangeDisks { node, to } => Disruption::ChangeDisks { node, to },
             Self::RemoveMember { node, member_id, why } => match why {
-                Removal::Lost => Disruption::RemoveLost { node, member_id },
+                Removal::Lost | Removal::SharesPeerUrl => {
+                    Disruption::RemoveLost { node, member_id }
+                }
                 Removal::Corrupt => Disruption::RemoveCorrupt { node, member_id },
                 Removal::Relocated(_) => Disruption::RemoveToMoveData { node },
                 Removal::Withdrawn => Disruption::Withdraw { member_id },

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use formats::endpoint::Endpoint;
+use formats::endpoint::{Endpoint, has_scheme};
 
 use super::{member::UnmanagedMember, tool::Tool};
 use crate::{
@@ -60,6 +60,41 @@ pub fn undiscovered_hosts(members: &[(String, UnmanagedMember)]) -> Vec<String> 
 fn host_and_port(url: &str) -> Option<(&str, i64)> {
     let Endpoint { host, port, .. } = Endpoint::split(url)?;
     address::is_name(host).then_some((host, port?.into()))
+}
+
+/// The `client_address` and `client_advertise` of a member, if its clients do not use `address` and
+/// `advertise`.
+fn for_clients(
+    member: &UnmanagedMember,
+    address: &str,
+    advertise: &str,
+) -> (Option<String>, Option<String>) {
+    let remote_hosts = |option| {
+        let urls = member.options.get(option).into_iter().flat_map(|urls| urls.split(','));
+        let urls = urls.map(str::trim).filter(|url| has_scheme(url, "https"));
+        let hosts = urls.filter_map(host_and_port).map(|(host, _)| host);
+        let is_local = |host: &&str| {
+            *host == "localhost" || host.parse().is_ok_and(|ip| address::unusable(ip).is_some())
+        };
+        hosts.filter(|host| !is_local(host)).collect::<Vec<_>>()
+    };
+    let (names, listeners) =
+        (remote_hosts("advertise-client-urls"), remote_hosts("listen-client-urls"));
+    let Some(name) =
+        names.iter().find(|name| **name == advertise).or_else(|| names.first()).copied()
+    else {
+        return (None, None);
+    };
+    let is_own =
+        listeners.contains(&name) || member.host_facts.addresses.iter().any(|own| own == name);
+    let listener = if is_own {
+        Some(name)
+    } else {
+        listeners.first().copied().filter(|_| !listeners.contains(&address))
+    };
+    let listener = listener.filter(|listener| *listener != address);
+    let client_advertise = (name != listener.unwrap_or(advertise)).then(|| name.to_owned());
+    (listener.map(str::to_owned), client_advertise)
 }
 
 /// The cluster name and node key in a unit name of the form `etcd-CLUSTER-KEY.service`.
@@ -210,7 +245,10 @@ impl UnmanagedCluster<'_> {
             let is_address =
                 |text: &&str| text.parse().is_ok_and(|parsed| address::unusable(parsed).is_none());
             let address = listens.into_iter().chain([advertise]).find(is_address).unwrap_or(host);
+            let (client_address, client_advertise) = for_clients(unmanaged, address, advertise);
             let node = NodeConfig {
+                client_address,
+                client_advertise,
                 host: (*host).to_owned(),
                 address: (address != *host).then(|| address.to_owned()),
                 advertise: (advertise != address || !is_address(&address))
@@ -278,6 +316,31 @@ mod tests {
             format!("{:?}", config.options.extra_options.to_map()),
             r#"{"log-outputs": "stdout", "max-wals": "7"}"#
         );
+    }
+
+    #[test]
+    fn a_network_for_clients_is_kept() {
+        for (listen, advertise, expected) in [
+            ("10.0.2.1", "10.0.2.1", (Some("10.0.2.1"), None)),
+            ("10.0.2.1", "c1.example", (Some("10.0.2.1"), Some("c1.example"))),
+            ("10.0.2.1", "e1.example", (Some("10.0.2.1"), Some("e1.example"))),
+            ("0.0.0.0", "203.0.113.1", (None, Some("203.0.113.1"))),
+            ("10.0.1.1", "10.0.1.1", (None, Some("10.0.1.1"))),
+            ("10.0.1.1", "e1.example", (None, None)),
+        ] {
+            let mut found = [1, 2, 3].map(|id| member(7, id, "3.5.21"));
+            let listen = format!("https://127.0.0.1:2379,https://{listen}:2379");
+            found[0].1.options.extend([
+                ("listen-client-urls".to_owned(), listen),
+                ("advertise-client-urls".to_owned(), format!("https://{advertise}:2379")),
+            ]);
+            let config = clusters(&found)[0].config().expect("a complete cluster");
+            let node = &config.common.nodes["0"];
+            assert_eq!(
+                (node.client_address.as_deref(), node.client_advertise.as_deref()),
+                expected
+            );
+        }
     }
 
     #[test]

@@ -8,6 +8,7 @@ use crate::{
     lifecycle::problems,
     observation::{facts::CaFact, observed::Observed},
     problem::{Health, Problem, worst},
+    zones::ZoneTolerance,
 };
 
 /// The status of a CA.
@@ -30,6 +31,9 @@ pub struct Authority {
     pub expires_at: Option<Timestamp>,
     /// The other nodes, sorted by key.
     pub standbys: Vec<Standby>,
+    /// Which zones can fail without the loss of every usable copy.
+    #[serde(flatten)]
+    pub zones: ZoneTolerance,
     /// The latest backup of each enabled schedule.
     pub backups: Vec<Backup>,
     /// Most severe first.
@@ -64,7 +68,11 @@ impl Authority {
             },
         });
         let problems = problems::all(desired, observed);
+        let is_usable =
+            |key| observed.host(key).is_some_and(|host| usable_ca(desired, host).is_some());
+        let copies: Vec<_> = desired.nodes.keys().filter(|key| is_usable(key)).collect();
         Self {
+            zones: desired.zones.tolerance(|lost| copies.iter().any(|key| !lost.contains(key))),
             standbys: standbys.collect(),
             backups: Vec::new(),
             name: desired.name.to_string(),

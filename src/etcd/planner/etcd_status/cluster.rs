@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use formats::etcd::quorum::Quorum;
 use serde::Serialize;
 
 use super::{
@@ -13,7 +12,10 @@ use crate::{
     etcd_cluster::{
         ClusterState, Desired, Role, names,
         spec::{Trust, kept_stem},
-        state::raised,
+        state::{
+            network::failures::{Failures, zone_tolerance},
+            raised,
+        },
     },
     lifecycle::problems::diagnose_with_errors,
     name::NodeKey,
@@ -22,6 +24,7 @@ use crate::{
         observed::Observed,
     },
     problem::{Health, Problem, sorted, worst},
+    zones::ZoneTolerance,
 };
 
 const UNKNOWN: &str = "unknown";
@@ -39,6 +42,9 @@ pub struct Cluster {
     pub healthy_members: usize,
     /// How many more voters can fail before the cluster loses quorum.
     pub tolerated_failures: usize,
+    /// Which zones can fail before the cluster loses quorum.
+    #[serde(flatten)]
+    pub zones: ZoneTolerance,
     /// The voters that belong to no node, such as the old members of a migration.
     #[serde(skip)]
     pub other_voters: OtherVoters,
@@ -77,6 +83,8 @@ pub struct Member {
     pub node: String,
     /// The configured `host`.
     pub host: String,
+    /// The configured `zone`, if any.
+    pub zone: Option<String>,
     /// The advertised client URL.
     pub client_url: String,
     /// `leader`, `follower`, `learner` or `down`; `unknown` if the host is unreachable.
@@ -120,7 +128,8 @@ impl Cluster {
             id: desired.id.clone(),
             health: Health::Ready,
             healthy_members: healthy,
-            tolerated_failures: Quorum::of(voters.total()).spare(voters.healthy()).unwrap_or(0),
+            tolerated_failures: Failures::of(&state).tolerance(),
+            zones: zone_tolerance(&state),
             other_voters: OtherVoters { total: voters.others(), healthy: voters.healthy_others() },
             leader: leader.map(ToString::to_string),
             versions: versions.into_iter().map(str::to_owned).collect(),
@@ -173,6 +182,7 @@ fn member(desired: &Desired, observed: &Observed, key: &NodeKey) -> Member {
     Member {
         node: key.to_string(),
         host: node.host.clone(),
+        zone: desired.zones.of_node(key).cloned(),
         client_url: desired.client_url(node),
         role,
         version: etcd.map(|etcd| etcd.version.clone()).unwrap_or_default(),

@@ -95,7 +95,7 @@ pub fn diagnose(
         .extend(hosts(desired, observed).flat_map(|(key, host)| unit_failure(desired, key, host)));
     let blocked = blocked_ports(state);
     if blocked.is_empty() {
-        problems.extend(state.nodes().filter_map(|key| stalled_member(state, key)));
+        problems.extend(state.nodes().flat_map(|key| stalled_member(state, key)));
     }
     problems.extend(
         blocked.iter().map(|text| Problem::new(ProblemKind::NetworkBlocked, text).without_remedy()),
@@ -222,25 +222,39 @@ fn slow_disk(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Probl
     })
 }
 
-/// A member that answers and connects to a healthy peer, and still has no quorum. Small packets
-/// pass, and larger ones such as a TLS handshake may not.
-fn stalled_member(state: &ClusterState<'_>, key: &NodeKey) -> Option<Problem> {
+/// What a voter that does not follow its healthy peers has logged about them.
+fn stalled_member(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Problem> {
     let desired = state.desired;
-    let host = state.host(key)?;
+    let (Some(host), Some(unit)) = (state.host(key), state.unit(key)) else {
+        return Vec::new();
+    };
+    let is_learner = state.member(key).is_some_and(|etcd| etcd.is_learner);
+    if state.is_healthy(key) || is_learner || state.is_unavailable() {
+        return Vec::new();
+    }
+    let node = desired.label(key);
+    let problem = |sentence| Problem::new(ProblemKind::NetworkBlocked, sentence).without_remedy();
+    let errors = unit.peer_errors.observed().into_iter().flatten();
+    let mut problems: Vec<Problem> =
+        errors.map(|error| problem(format!("{node} logged about a peer: {error}"))).collect();
     let mut peers = state.healthy_nodes().map(|peer| &desired.nodes[peer].advertise);
-    let peer = peers.find(|peer| host.connects_to(&host_port(peer, desired.peer_port)))?;
-    let member = state.response(key)?;
-    let is_stalled =
-        member.timed_out.is(&true) || state.member(key).is_some_and(|etcd| !etcd.is_learner);
-    (is_stalled && !state.is_healthy(key)).then(|| {
+    let peer = peers.find(|peer| host.connects_to(&host_port(peer, desired.peer_port)));
+    // Small packets pass, and larger ones such as a TLS handshake do not.
+    if let Some(peer) = peer.filter(|_| unit.has_stalled_peer.is(&true)) {
         let sentence = format!(
-            "{} connects to its peers, but does not follow them. A link that connects and then \
-             stalls often has too large an MTU",
-            desired.label(key)
+            "{node} connects to its peers, and then times out. Such a link often has too large \
+             an MTU"
         );
-        let action = inspect(desired, key, format!("tracepath -n {}", quote(peer)));
-        Problem::new(ProblemKind::NetworkBlocked, sentence).action(action)
-    })
+        problems.push(problem(sentence).action(inspect(
+            desired,
+            key,
+            format!("tracepath -n {}", quote(peer)),
+        )));
+    } else if let Some(last) = problems.last_mut() {
+        let journal = format!("journalctl -u {} -n 50 --no-pager", names::unit(&desired.name, key));
+        last.action = Some(inspect(desired, key, journal));
+    }
+    problems
 }
 
 /// The CA's problems are only warnings here, because the cluster serves without its CA.

@@ -14,11 +14,12 @@ use crate::{
     },
 };
 
-pub(super) const CHECKS: [Check<View>; 20] = [
+pub(super) const CHECKS: [Check<View>; 21] = [
     row(&[CheckStage::PlanChange], change::refuse),
     row(&[CheckStage::PlanChange], change::warn_of_abandoned_keys),
     row(CREATIONS, new_hosts),
     row(&[CheckStage::PlanCreation, CheckStage::PlanChange], origin_checks::check_names),
+    row(&[CheckStage::PlanCreation, CheckStage::PlanChange], zones),
     row(CREATIONS, origin_checks::check_creation),
     row(&[CheckStage::PlanChange], origin_checks::check_change),
     row(CREATIONS, takeover::check_creation),
@@ -43,6 +44,13 @@ pub(super) const CHECKS: [Check<View>; 20] = [
 
 fn new_hosts(view: &View, diagnostics: &mut Diagnostics) {
     admit(&view.desired, &view.observed, view.own_id(), diagnostics);
+}
+
+fn zones(view: &View, diagnostics: &mut Diagnostics) {
+    let desired = &view.desired;
+    if view.before.as_ref().is_none_or(|before| before.zones != desired.zones) {
+        diagnostics.0.extend(desired.zones.copies_warning(&desired.name));
+    }
 }
 
 fn joining_hosts(view: &View, diagnostics: &mut Diagnostics) {

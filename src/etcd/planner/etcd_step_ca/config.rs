@@ -126,6 +126,12 @@ fn common() -> Block {
              certificate. Required if `host` is a DNS name. Default: `host`.",
             "- `advertise` (string): DNS name or IP address in this node's URL. Default: \
              `address`.",
+            "- `client_address` (string): IP address of the host in [the clients' \
+             network](../guides/networks.md). The node gets a second URL there.",
+            "- `client_advertise` (string): DNS name or IP address in that second URL. Default: \
+             `client_address`.",
+            "- `zone` (string): The host's [failure domain](../guides/networks.md#zones), such as \
+             a rack. Changing it restarts nothing.",
             "- `server_sans` (list of strings): Additional subject alternative names for \
              step-ca's server certificate.",
             MACHINE,

@@ -26,6 +26,7 @@ use crate::{
     },
     release::checksums::Archives,
     system_user,
+    zones::Zones,
 };
 
 /// The input of every decision about a CA.
@@ -56,6 +57,7 @@ pub struct Desired {
     /// The generation in the state, or 0 if it is unknown.
     pub generation: u32,
     pub nodes: BTreeMap<NodeKey, Node>,
+    pub zones: Zones,
     /// The node that signs.
     pub active: NodeKey,
     /// Whether step-ca also runs on the standbys to serve renewals.
@@ -145,6 +147,7 @@ impl Desired {
             active: NodeKey::parse(&active).ok()?,
             standbys_renew: config.standbys_renew.is_true(),
             may_issue,
+            zones: Zones::of(entries),
             nodes,
             port: port?,
             provisioner,
@@ -175,13 +178,11 @@ impl Desired {
 
     /// The reference that clusters and clients get.
     pub fn issuer(&self) -> Issuer {
+        let for_clients = self.nodes.values().filter_map(|node| node.client_advertise.as_ref());
+        let names = self.nodes.values().map(|node| &node.advertise).chain(for_clients);
         Issuer {
             name: self.name.clone(),
-            urls: self
-                .nodes
-                .values()
-                .map(|node| address::https(&node.advertise, self.port))
-                .collect(),
+            urls: names.map(|name| address::https(name, self.port)).collect(),
             fingerprint: self.root_fingerprint.clone(),
             directory: names::directory(self.instance.as_ref()),
             port: self.port,
@@ -196,7 +197,7 @@ impl Desired {
             vec![formats::pki::domain::below(reserved_ca_name(self.name.as_str()), domain)];
         for node in self.nodes.values() {
             names.extend([node.advertise.clone(), node.address.to_string()]);
-            names.extend(node.server_sans.clone());
+            names.extend(node.client_sans().chain(node.server_sans.clone()));
             if domain.is_none() {
                 names.extend([&node.host, "localhost", "127.0.0.1", "::1"].map(str::to_owned));
             }

@@ -12,7 +12,7 @@ use crate::{
 pub struct Issuer {
     /// Name of the CA.
     pub name: Name,
-    /// URLs of all its nodes, in the order of their keys.
+    /// URLs of all its nodes, in the order of their keys, then those in the clients' network.
     pub urls: Vec<String>,
     /// SHA-256 of the root in DER, hex; `None` until the CA exists.
     pub fingerprint: Option<String>,

@@ -174,7 +174,7 @@ kinds! {
         Rules(&["EtcdDiskIsNearlyFull"]);
     NameResolution(Warning, Problems):
         "An advertised name does not resolve to its member",
-        "Add the name to DNS, or to /etc/hosts on those hosts.",
+        "Add or correct the record in DNS, or in /etc/hosts on those hosts.",
         NoRule("Established connections keep working, so no metric changes.");
     ClockSkew(Warning, Problems):
         "A clock differs from the controller's by 30 seconds or more",
@@ -278,9 +278,9 @@ kinds! {
         "Set retention.node to the node whose host deletes expired backups. If a lifecycle rule of \
          the bucket does that, remove the attribute that has no effect.",
         NEEDS_CONFIGURATION;
-    NetworkBlocked(Warning, Doctor):
+    NetworkBlocked(Warning, Problems):
         "A port is blocked, or a link stalls",
-        "Check the firewalls and the MTU.",
+        "Run `doctor`, which tests each direction and quotes the members' errors.",
         Rules(&["EtcdPeerConnectionIsSlow", "EtcdChangesItsLeaderOften", "EtcdProposalsFail"]);
     SlowDisk(Warning, Doctor):
         "A disk is slow",

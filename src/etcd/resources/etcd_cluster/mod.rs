@@ -7,7 +7,7 @@ mod certify;
 mod config;
 mod final_snapshot;
 pub(crate) mod migration;
-mod observe;
+pub(crate) mod observe;
 mod peer_probe;
 mod questions;
 mod registration;

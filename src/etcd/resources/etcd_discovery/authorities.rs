@@ -133,7 +133,13 @@ fn is_additional(name: &str, node: &NodeConfig) -> bool {
         Ok(ip) => !ip.is_loopback(),
         Err(_) => name != "localhost" && address::is_name(name),
     };
-    let own = [Some(&node.host), node.address.as_ref(), node.advertise.as_ref()];
+    let own = [
+        Some(&node.host),
+        node.address.as_ref(),
+        node.advertise.as_ref(),
+        node.client_address.as_ref(),
+        node.client_advertise.as_ref(),
+    ];
     is_usable && own.into_iter().flatten().all(|own| own != name)
 }
 

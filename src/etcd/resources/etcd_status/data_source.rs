@@ -62,6 +62,10 @@ struct ClusterStatus {
     healthy_members: Attr<i64>,
     /// Number of healthy members that can fail without loss of quorum.
     tolerated_failures: Attr<i64>,
+    /// The zones of which any one can fail without loss of quorum.
+    tolerated_zones: List<String>,
+    /// The zones whose failure would cost the quorum.
+    critical_zones: List<String>,
     /// Node key of the leader, or `null` if none is known.
     leader: Attr<String>,
     /// The etcd versions that the members run.
@@ -120,6 +124,8 @@ impl ClusterStatus {
             members: number(cluster.members.len()),
             healthy_members: number(cluster.healthy_members),
             tolerated_failures: number(cluster.tolerated_failures),
+            tolerated_zones: texts(&cluster.zones.tolerated_zones),
+            critical_zones: texts(&cluster.zones.critical_zones),
             leader: cluster.leader.as_deref().into(),
             versions: texts(&cluster.versions),
             database_bytes: number(cluster.database_bytes),

@@ -18,7 +18,7 @@ use planner::{
 use crate::{
     etcd_backup_schedule::EtcdBackupSchedule,
     etcd_client_certificate::EtcdClientCertificate,
-    etcd_cluster::EtcdCluster,
+    etcd_cluster::{EtcdCluster, observe::with_network},
     etcd_step_ca::EtcdStepCa,
     on_hosts::{ResourceType, generation, read_only::ExpectedLogin},
 };
@@ -136,10 +136,7 @@ impl Resource {
             Desired::Cluster(desired) if depth.diagnoses(&desired.name) => {
                 diagnosis_request(desired, key)
             }
-            Desired::Cluster(desired) => ObserveRequest {
-                issuers: vec![desired.issuer.file_path()],
-                ..EtcdCluster::request(desired, key, CheckStage::Read)
-            },
+            Desired::Cluster(desired) => cluster_request(desired, key),
             Desired::Authority(desired) => EtcdStepCa::request(desired, key, CheckStage::Read),
             Desired::Schedule(desired) => {
                 EtcdBackupSchedule::request(desired, key, CheckStage::Read)
@@ -151,15 +148,20 @@ impl Resource {
     }
 }
 
-/// Adds connectivity to the peers and the CA, the log of a failed unit, and disk latency.
+fn cluster_request(desired: &etcd_cluster::Desired, key: &NodeKey) -> ObserveRequest {
+    let request = EtcdCluster::request(desired, key, CheckStage::Read);
+    let issuers = vec![desired.issuer.file_path()];
+    ObserveRequest { issuers, ..with_network(request, desired, key) }
+}
+
+/// Adds connectivity to the peers and the CA, a member's logged errors, and disk latency.
 fn diagnosis_request(desired: &etcd_cluster::Desired, key: &NodeKey) -> ObserveRequest {
-    let mut request = EtcdCluster::request(desired, key, CheckStage::Read);
+    let mut request = cluster_request(desired, key);
     request.dials = etcd_cluster::state::peer_ports(desired, key);
     request.dials.extend(etcd_cluster::state::client_ports(desired, key));
     request.dials.extend(desired.issuer.addresses());
     request.firewall_address = desired.nodes[key].address.to_string();
-    request.issuers = vec![desired.issuer.file_path()];
-    request.reasons = vec![etcd_cluster::names::unit(&desired.name, key)];
+    request.peer_errors = vec![etcd_cluster::names::unit(&desired.name, key)];
     for member in &mut request.etcd {
         member.disk = true;
     }

@@ -320,7 +320,13 @@ async fn observe(
             resource.nodes.values().filter(|node| access.reachable_target(node, ledgers).is_err());
         let dead: BTreeSet<&str> = dead
             .flat_map(|node| {
-                [Some(&*node.host), node.address.as_deref(), node.advertise.as_deref()]
+                [
+                    Some(&*node.host),
+                    node.address.as_deref(),
+                    node.advertise.as_deref(),
+                    node.client_address.as_deref(),
+                    node.client_advertise.as_deref(),
+                ]
             })
             .flatten()
             .collect();
@@ -333,6 +339,7 @@ async fn observe(
                 Ok(target) => {
                     let mut request = facts::with_records(resource.request(&key, depth));
                     request.dials.retain(|dial| !dial.rsplit_once(':').is_some_and(is_dead));
+                    request.name_probes.retain(|probe| !dead.contains(probe.address.as_str()));
                     // A report answers each resource's request on its own.
                     let batch = target.profile.is_read_only.then_some(index);
                     parts.entry((target, batch)).or_default().push(Part {

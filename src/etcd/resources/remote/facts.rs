@@ -8,6 +8,7 @@ use std::{
 
 use formats::{
     backup::SecretName,
+    endpoint::Endpoint,
     etcd::{alarm::Alarm, divergence::Position},
     pki::{pem, revocation, serial::Serial},
     unit_state::{ActiveState, LoadState, SubState, UnitFileState},
@@ -64,6 +65,8 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
         firewall: response.firewall.and_then(firewall).into(),
         ca_firewalls: Transient::Unknown,
         unresolved: response.unresolved,
+        resolved: response.resolved.into_iter().map(resolved_name).collect(),
+        name_answers: Transient::Observed(response.name_answers.into_iter().collect()),
         loopback_names: Transient::Observed(host.loopback_names.into_iter().collect()),
         deleted: deleted.collect(),
         files: response.files.into_iter().filter_map(file).collect(),
@@ -154,6 +157,17 @@ pub(crate) fn with_records(mut request: proto::ObserveRequest) -> proto::Observe
         request.files.push(proto::FileQuery { path: Generation::path(owner), content: true });
     }
     request
+}
+
+fn resolved_name(fact: proto::ResolvedName) -> (String, BTreeSet<IpAddr>) {
+    (fact.name, fact.addresses.iter().filter_map(|address| address.parse().ok()).collect())
+}
+
+/// The host in a member's client URL, if it is in none of its peer URLs.
+fn client_host(member: &proto::EtcdMember) -> Option<String> {
+    let host = |url: &String| Endpoint::split(url).map(|url| url.host.to_owned());
+    let own = host(member.client_urls.first()?)?;
+    (!member.peer_urls.iter().filter_map(host).any(|peer| peer == own)).then_some(own)
 }
 
 pub(crate) fn dials(response: &ObserveResponse) -> BTreeMap<String, Dial> {
@@ -256,6 +270,10 @@ fn unit(fact: proto::UnitFact) -> (String, UnitFact) {
         user: fact.user,
         runs_as: fact.runs_as,
         reason: host::lines(&fact.reason).join("\n").into(),
+        peer_errors: Transient::Observed(
+            host::lines(&fact.peer_errors).into_iter().map(str::to_owned).collect(),
+        ),
+        has_stalled_peer: fact.has_stalled_peer.into(),
         setup_error: host::lines(&fact.setup_error).join("; ").into(),
         has_stale_data: fact.has_stale_data,
         loaded_edits: fact.loaded_edits.into_iter().map(|edit| (edit.path, edit.content)).collect(),
@@ -316,6 +334,7 @@ pub(crate) fn etcd(fact: proto::EtcdFact) -> EtcdFact {
             .into_iter()
             .map(|member| MemberFact {
                 id: member.id,
+                client_host: client_host(&member),
                 name: member.name,
                 peer_urls: member.peer_urls,
                 is_learner: member.is_learner,
@@ -324,6 +343,9 @@ pub(crate) fn etcd(fact: proto::EtcdFact) -> EtcdFact {
             .collect(),
         database_size_bytes: u64::try_from(fact.database_size_bytes).unwrap_or_default(),
         database_used_bytes: u64::try_from(fact.database_size_in_use_bytes).unwrap_or_default(),
+        active_peers: Transient::from_option(
+            fact.links.map(|links| links.active_peers.into_iter().collect()),
+        ),
         disk_ms: Transient::from_option(fact.disk_ms),
         // etcd's first revision is 1.
         revision: Transient::from_option(Some(fact.revision).filter(|revision| *revision > 0)),

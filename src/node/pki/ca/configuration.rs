@@ -132,6 +132,11 @@ impl Configuration {
             .ok_or_else(|| Failed::new(Kind::CaUnavailable, "dnsNames", "ca.json has no dnsNames"))
     }
 
+    /// The IP addresses in the CA's certificate.
+    pub(super) fn addresses(&self) -> impl Iterator<Item = IpAddr> {
+        self.dns_names.iter().filter_map(|name| name.parse().ok())
+    }
+
     /// The address at which this host reaches the CA.
     pub(super) fn own_address(&self) -> IpAddr {
         self.address

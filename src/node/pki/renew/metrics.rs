@@ -142,7 +142,8 @@ fn add_certificate(gauges: &mut Gauges, owner: &str, fact: &CertificateFact, is_
 async fn probe(root: &Root, path: &str) -> Vec<(String, String, bool)> {
     let Ok(Some(issuer)) = issuer(root, path) else { return Vec::new() };
     let client = ca::client(&issuer.root_pem, None, known_reserved_name(root, &issuer).as_deref());
-    let probes = issuer.urls.iter().map(async |url| {
+    let urls = super::urls(root, &issuer);
+    let probes = urls.iter().map(async |url| {
         let is_up = match &client {
             Ok(client) => check_health(client, url.clone()).await.is_ok(),
             Err(_) => false,

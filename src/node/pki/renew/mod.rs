@@ -246,13 +246,14 @@ fn issuer(root: &Root, path: &str) -> Result<Option<IssuerFile>, Failed> {
     Ok(issuer)
 }
 
-/// A CA's URLs, starting with the last one that worked.
+/// A CA's URLs, starting with the last one that worked, and then that on this host.
 fn urls(root: &Root, issuer: &IssuerFile) -> Vec<String> {
     let last_good = record::read::<LastUrl>(&last_url_path(root, &issuer.name), FORMAT)
         .ok()
         .flatten()
         .map(|last_url| last_url.url);
-    let mut urls = issuer.urls.clone();
+    let local = ca::local_url(root, &issuer.name).filter(|url| !issuer.urls.contains(url));
+    let mut urls: Vec<String> = local.into_iter().chain(issuer.urls.clone()).collect();
     urls.sort_by_key(|url| last_good.as_ref() != Some(url));
     urls
 }

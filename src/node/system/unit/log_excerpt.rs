@@ -60,6 +60,21 @@ pub(super) fn shows_stale_data(log: &str) -> bool {
     log.rsplit("\nStarting ").take(2).any(|start| causes.iter().any(|cause| start.contains(cause)))
 }
 
+/// The last distinct errors of etcd's peer transport.
+pub(super) fn peer_errors(log: &str) -> String {
+    let of_transport = log.lines().filter(|line| line.contains("\"caller\":\"rafthttp/"));
+    let errors = of_transport.filter_map(|line| message(line, &["warn", "error"]));
+    distinct(errors.collect(), MAX_ERRORS)
+}
+
+/// Whether a connection was established, and then timed out.
+pub(super) fn shows_stall(errors: &str) -> bool {
+    errors.lines().any(|error| {
+        error.contains("TLS handshake timeout")
+            || (error.contains("read tcp") && error.contains("i/o timeout"))
+    })
+}
+
 /// What systemd logged when it could not set up a process: the failed operation, then the step.
 pub(super) fn setup_failure(log: &str) -> String {
     let lines: Vec<&str> = log.lines().collect();

@@ -16,6 +16,13 @@ pub(crate) mod unit_file;
 
 use std::{fs, io, path::Path, time::Duration};
 
+use batch::Batch;
+pub(crate) use dependents::dependents;
+pub(crate) use facts::{facts, properties};
+use formats::unit_state::{ActiveState, LoadState, SubState, UnitFileState};
+pub(crate) use overrides::overrides;
+pub(crate) use stop::end_member;
+
 use super::command;
 use crate::{
     clock,
@@ -27,13 +34,6 @@ use crate::{
     },
     state::ledger::{ItemKind, Ledger, SharedKind, has_extension},
 };
-
-use batch::Batch;
-pub(crate) use dependents::dependents;
-pub(crate) use facts::{facts, properties};
-use formats::unit_state::{ActiveState, LoadState, SubState, UnitFileState};
-pub(crate) use overrides::overrides;
-pub(crate) use stop::end_member;
 
 /// The default timeout of a job. Members have 90 s to stop.
 pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_mins(2);
@@ -311,6 +311,14 @@ pub(crate) fn explain(facts: &mut [UnitFact], names: &[String]) {
             });
             fact.setup_error = setup_error.unwrap_or_default();
         }
+    }
+}
+
+/// Fills in what the running members in `names` have logged about their peers in the last minute.
+pub(crate) fn add_peer_errors(facts: &mut [UnitFact], names: &[String]) {
+    for fact in facts.iter_mut().filter(|fact| fact.main_pid != 0 && names.contains(&fact.name)) {
+        fact.peer_errors = log_excerpt::peer_errors(&journal(&fact.name, clock::now_ms() - 60_000));
+        fact.has_stalled_peer = log_excerpt::shows_stall(&fact.peer_errors);
     }
 }
 

@@ -62,11 +62,7 @@ impl World {
             ("snapshot count", option("snapshot-count"), config.snapshot_count.to_string()),
             ("heartbeat interval", option("heartbeat-interval"), "250".to_owned()),
             ("peer URL", option("listen-peer-urls"), config.peer_url(node)),
-            (
-                "client URL",
-                names::resolve(&option("advertise-client-urls")),
-                config.client_url(node),
-            ),
+            ("client URL", self.resolve(&option("advertise-client-urls")), config.client_url(node)),
             ("data directory", option("data-dir"), data),
             ("WAL directory", option("wal-dir"), wal.unwrap_or_default()),
         ] {

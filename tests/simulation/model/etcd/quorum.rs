@@ -35,7 +35,8 @@ impl World {
                 let is_found = member.is_some_and(|member| {
                     (process.keeps_connections
                         || self.is_routed(key, process, &member.peer_url)
-                        || names::resolve(&member.peer_url) == process.peer_url())
+                        || self.is_misdirected(process)
+                        || self.resolve(&member.peer_url) == process.peer_url())
                         && !self.hosts[*key].has_lost_address(process.peer_url())
                 });
                 // A single member needs no peer connection.
@@ -45,15 +46,23 @@ impl World {
             })
         };
         let mut keys: Vec<NodeKey> = self.hosts.keys().filter(is_connected).cloned().collect();
-        // A member behind a blocked peer port still dials its peers, but two such members cannot
-        // talk to each other.
+        // A member behind a blocked peer port or a wrong record still dials its peers, but two such
+        // members cannot talk to each other.
         let mut has_blocked = false;
         keys.retain(|key| {
-            let is_blocked =
-                self.process(key).is_some_and(|process| self.is_blocked(key, process.peer_url()));
+            let is_blocked = self.process(key).is_some_and(|process| {
+                self.is_blocked(key, process.peer_url()) || self.is_misdirected(process)
+            });
             !is_blocked || !std::mem::replace(&mut has_blocked, true)
         });
-        self.largest_trusting_group(keys)
+        self.around_leader(self.largest_trusting_group(keys))
+    }
+
+    /// Whether the name that a member advertises has a record for another address.
+    fn is_misdirected(&self, process: &Process) -> bool {
+        let url = &process.options["initial-advertise-peer-urls"];
+        self.topology.records.keys().any(|name| url.contains(name))
+            && self.resolve(url.trim_matches('"')) != process.peer_url()
     }
 
     /// Whether the proxies lead from the URL in the member list to a member, and its certificate is

@@ -9,6 +9,7 @@ use crate::{
         spec::trust::Trust,
     },
     name::NodeKey,
+    zones::Zones,
 };
 
 impl Change {
@@ -46,7 +47,8 @@ impl Desired {
     /// The configuration without what identifies the cluster, or describes a change.
     pub(crate) fn settings(&self) -> Self {
         self.with(|settings| {
-            // This attribute is not stored on hosts.
+            // No member depends on these attributes.
+            settings.zones = Zones::default();
             for node in settings.nodes.values_mut() {
                 node.machine = None;
             }

@@ -1,6 +1,9 @@
 //! Members that the configuration removes, moves or readdresses.
 
-use std::net::SocketAddr;
+use std::{
+    collections::BTreeSet,
+    net::{IpAddr, SocketAddr},
+};
 
 use crate::name::NodeKey;
 
@@ -11,6 +14,8 @@ pub struct Former {
     pub key: NodeKey,
     /// The host that the member ran on.
     pub host: String,
+    /// The addresses that it listened on; empty if they are unknown.
+    pub addresses: BTreeSet<IpAddr>,
     /// The peer URL, which identifies the member in the member list.
     pub peer_url: String,
     /// The advertised client URL.
@@ -32,4 +37,6 @@ pub struct FormerPlace {
     pub(crate) peer_url: String,
     /// The address and advertised name, which stay in the member's certificates until it restarts.
     pub(crate) names: [String; 2],
+    /// Like `names`, for those that only clients used.
+    pub(crate) client_sans: Vec<String>,
 }

@@ -8,8 +8,7 @@ use crate::{
         Desired,
         former::{Former, FormerPlace},
     },
-    lifecycle::machine_change::MachineChange,
-    lifecycle::on_hosts::OnHostsExt as _,
+    lifecycle::{machine_change::MachineChange, on_hosts::OnHostsExt as _},
     name::NodeKey,
 };
 
@@ -21,6 +20,7 @@ pub(crate) fn former_members(before: &Desired, desired: &Desired) -> Vec<Former>
             let node = &before.nodes[&key];
             Former {
                 host: node.host.clone(),
+                addresses: node.addresses(),
                 peer_url: before.peer_url(node),
                 client_url: before.client_url(node),
                 is_live: false,
@@ -58,6 +58,7 @@ fn place(desired: &Desired, node: &Node) -> FormerPlace {
         listener: (node.address, desired.peer_port).into(),
         peer_url: desired.peer_url(node),
         names: [node.address.to_string(), node.advertise.clone()],
+        client_sans: node.client_sans().collect(),
     }
 }
 

@@ -12,6 +12,7 @@ use crate::{
             inputs::membership::label,
             interrupted_join::as_interrupted_join,
             lineage::{import_hint, recovery_on_other_hosts},
+            network::failures::Failures,
             old_cluster,
             status::{Unavailable, unavailable, why_not_healthy},
         },
@@ -82,7 +83,7 @@ pub(super) fn impact(state: &ClusterState<'_>) -> Impact {
     let healthy = voters.healthy();
     let total = voters.total();
     // A member that SSH does not reach may be part of the quorum.
-    let tolerance = Quorum::of(total).spare(healthy).unwrap_or(0);
+    let tolerance = Failures::of(state).tolerance();
     if healthy == 0 {
         let text = format!("No member of cluster {name} was known to be healthy.");
         if state.desired.has_new_restore() {

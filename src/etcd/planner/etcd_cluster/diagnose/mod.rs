@@ -13,8 +13,7 @@ use crate::{
         },
         state::{
             cluster::ClusterState,
-            network::resolution,
-            permission, revocation,
+            network, permission, revocation,
             status::{status, unavailable, why_not_healthy},
         },
         takeover,
@@ -38,7 +37,8 @@ fn other_than_drift(state: &ClusterState<'_>) -> Vec<Problem> {
     found.extend(data::alarms(state));
     found.extend(permission::problem(state));
     found.extend(loopback::problems(state));
-    found.extend(resolution::problem(state));
+    found.extend(network::names::problem(state));
+    found.extend(network::failures::broken_links(state));
     found.extend(hosts::unreachable_ca(state));
     found.extend(availability::unmanaged_members(state));
     found.extend(availability::unhealthy_old_members(state));

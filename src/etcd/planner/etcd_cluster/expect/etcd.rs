@@ -8,12 +8,14 @@ use semver::Version;
 
 use super::Expected;
 use crate::{
-    config::address::host_port,
     etcd_cluster::{
         names,
-        state::inputs::{
-            membership::{Standing, standing},
-            versions::running,
+        state::{
+            inputs::{
+                membership::{Standing, standing},
+                versions::running,
+            },
+            network::reachability::Port,
         },
         step::Step,
     },
@@ -127,9 +129,8 @@ impl Expected<'_> {
 
     /// The ports of a member may have been probed before it listened.
     fn forget_refusals(&mut self, key: &NodeKey) {
-        let advertise = &self.desired.nodes[key].advertise;
-        let ports = [self.desired.peer_port, self.desired.client_port];
-        let ports = ports.map(|port| host_port(advertise, port));
+        let node = &self.desired.nodes[key];
+        let ports = Port::ALL.map(|port| port.advertised(self.desired, node));
         for fact in self.facts.hosts.values_mut() {
             if let Fact::Known(HostFacts { dials: Transient::Observed(dials), .. }) = fact {
                 dials.retain(|port, dial| *dial != Dial::Refused || !ports.contains(port));
@@ -210,7 +211,13 @@ impl Expected<'_> {
 
     fn voter(&self, key: &NodeKey, peer_url: String, id: u64) -> MemberFact {
         let name = names::member(&self.desired.name, key);
-        MemberFact { id, name, peer_urls: vec![peer_url], is_learner: false, has_served: true }
+        MemberFact {
+            id,
+            name,
+            peer_urls: vec![peer_url],
+            has_served: true,
+            ..MemberFact::default()
+        }
     }
 
     /// Changes the list in every answer that has one.

@@ -114,7 +114,10 @@ pub(super) fn intact<'a>(
     role: Role,
 ) -> Option<&'a CertificateFact> {
     loadable(desired, key, host, role).filter(|fact| {
-        let (names, addresses) = split_sans([desired.nodes[key].advertise.clone()]);
+        let node = &desired.nodes[key];
+        let advertised =
+            if role == Role::Server { node.name_for_clients() } else { &node.advertise };
+        let (names, addresses) = split_sans([advertised.to_owned()]);
         let is_named = names.iter().all(|name| fact.dns_names.contains(name))
             && addresses.iter().all(|name| fact.ip_addresses.contains(name));
         is_named || role == Role::Client

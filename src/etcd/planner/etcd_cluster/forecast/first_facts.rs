@@ -7,7 +7,10 @@ use formats::pki::role::Role;
 
 use crate::{
     etcd_cluster::{
-        change::{Desired, nodes::joining},
+        change::{
+            Desired,
+            nodes::{joining, moves},
+        },
         expect::expect,
         phases::transitions::rotate_ca::may_have_unobserved_members,
         state::cluster::ClusterState,
@@ -34,6 +37,13 @@ pub(super) fn of_update(view: &View<Desired>, desired: &Desired) -> Observed {
         for key in joining(before, &view.desired).nodes.keys() {
             if !view.joining.contains(key) {
                 facts.hosts.insert(key.clone(), Fact::Known(HostFacts::default()));
+            }
+        }
+        // The same apply may change the records of nodes that move. The plan has a warning.
+        for key in moves(before, &view.desired) {
+            for (_, host) in facts.hosts_mut() {
+                host.resolved
+                    .retain(|name, _| !view.desired.nodes[&key].advertised().contains(&**name));
             }
         }
     }

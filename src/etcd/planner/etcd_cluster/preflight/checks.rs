@@ -353,6 +353,13 @@ pub(super) fn unfinished_rotation(
     }
 }
 
+pub(super) fn zones(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
+    let desired = &view.desired;
+    if view.before.as_ref().is_none_or(|before| before.zones != desired.zones) {
+        diagnostics.0.extend(desired.zones.quorum_warning(&desired.name));
+    }
+}
+
 pub(super) fn directories(_: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     data_directories::check_ancestors(state, diagnostics);
 }

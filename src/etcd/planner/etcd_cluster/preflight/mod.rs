@@ -13,7 +13,7 @@ use model::Diagnostics;
 
 use self::{
     access::{announcement, password_only},
-    changes::{ca_rotation, client_address, migration, readdress, used_trigger},
+    changes::{ca_rotation, client_address, kept_names, migration, readdress, used_trigger},
     hosts::{drained, older_copy, quorum_returned, superseded},
     new_cluster::{leftovers, unsupported},
 };
@@ -82,6 +82,9 @@ const CHECKS: &[Row<Find>] = &[
     row(CHANGES, checks::new_addresses),
     row(&[CheckStage::PlanChange], readdress::warn),
     row(&[CheckStage::Change], readdress::refuse),
+    row(&[CheckStage::PlanChange], kept_names::check_plan),
+    row(&[CheckStage::Change], kept_names::refuse),
+    row(PLANS, checks::zones),
     // Creation checks run again after the lock is taken, because another run may have created the
     // cluster in the meantime.
     row(CREATIONS, checks::unfinished_creation),

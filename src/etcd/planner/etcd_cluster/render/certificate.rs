@@ -67,6 +67,9 @@ pub fn subject(desired: &Desired, key: &NodeKey, role: Role, sources: &[String])
                 "127.0.0.1".to_owned(),
                 "::1".to_owned(),
             ]);
+            sans.extend(node.client_sans());
+            let former = desired.change.former_places.get(key);
+            sans.extend(former.into_iter().flat_map(|former| former.client_sans.clone()));
             sans.extend(desired.server_sans.iter().cloned());
             sans.extend(node.server_sans.iter().cloned());
         }

@@ -203,11 +203,12 @@ fn line(text: &mut String, name: &str, value: &str) {
 fn top_level_options(desired: &Desired, key: &NodeKey, node: &Node) -> Vec<(String, String)> {
     let own = node.address.to_string();
     // The helper uses the last URL that a member listens on.
-    let mut listened: Vec<String> = desired.plaintext_url_at(&own).into_iter().collect();
+    let plaintext = desired.plaintext_url_at(&node.address_for_clients().to_string());
+    let mut listened: Vec<String> = plaintext.into_iter().collect();
     let addresses = desired.client_address.of(node).into_iter();
     listened.extend(addresses.map(|host| address::https(&host.to_string(), desired.client_port)));
     let mut advertised = vec![desired.client_url(node)];
-    advertised.extend(desired.plaintext_url_at(&node.advertise));
+    advertised.extend(desired.plaintext_url_at(node.name_for_clients()));
     let mut options = vec![
         ("name", names::member(&desired.name, key)),
         ("data-dir", desired.paths(key).data),

@@ -81,7 +81,9 @@ fn address(desired: &Desired, key: &NodeKey) -> SocketAddr {
 /// The new peer URLs bypass the proxy, and so does the gateway's connection to its own member.
 fn environment(desired: &Desired, key: &NodeKey) -> String {
     let peers = desired.nodes.values().map(|node| host_port(&node.advertise, desired.peer_port));
-    let own = SocketAddr::from((desired.nodes[key].address, desired.client_port));
+    // The gateway connects to the address that the member binds, even if that is a wildcard.
+    let bound = desired.client_address.of(&desired.nodes[key])[0];
+    let own = SocketAddr::from((bound, desired.client_port));
     format!(
         "Environment=HTTPS_PROXY=http://{} NO_PROXY={},{own}",
         address(desired, key),

@@ -10,7 +10,7 @@ use crate::config::{address, node::Node};
 /// The addresses that the client port listens on. They do not change what is advertised.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ClientAddress {
-    /// The node's address and the loopback address.
+    /// The node's address for clients, and the loopback address.
     #[default]
     Node,
     /// All addresses of the host, of both families, including those that it gets later.
@@ -37,7 +37,7 @@ impl ClientAddress {
     /// either wildcard, and no other address of the port can be bound beside it.
     pub fn of(self, node: &Node) -> Vec<IpAddr> {
         match self {
-            Self::Node => vec![node.address, address::loopback(node.address)],
+            Self::Node => vec![node.address_for_clients(), address::loopback(node.address)],
             Self::All if node.address.is_ipv4() => vec![Ipv4Addr::UNSPECIFIED.into()],
             Self::All => vec![Ipv6Addr::UNSPECIFIED.into()],
         }

@@ -295,7 +295,13 @@ fn common() -> Block {
             "- `address` (string): IP address that etcd listens on. Required if `host` is a DNS \
              name. Default: `host`.",
             "- `advertise` (string): DNS name or IP address that the member advertises to peers \
-             and clients. Default: `address`.",
+             and, by default, to clients. Default: `address`.",
+            "- `client_address` (string): IP address on which the member serves clients, if they \
+             have [their own network](../guides/networks.md). Default: `address`.",
+            "- `client_advertise` (string): DNS name or IP address that the member advertises to \
+             clients. Default: the node's `client_address`, or else `advertise`.",
+            "- `zone` (string): The host's [failure domain](../guides/networks.md#zones), such as \
+             a rack. Changing it restarts nothing.",
             "- `server_sans` (list of strings): Additional subject alternative names for this \
              member's server certificate.",
             "- `machine` (string): Value that changes when the machine is replaced, such as the \

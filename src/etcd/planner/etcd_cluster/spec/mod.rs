@@ -43,6 +43,7 @@ use crate::{
     options::Options,
     pki::{issuer::Issuer, trusted_roots::Roots},
     release::checksums::Archives,
+    zones::Zones,
 };
 
 /// Which certificates of the trusted CAs the client port admits.
@@ -66,6 +67,8 @@ pub struct Spec {
     pub version: Version,
     /// One node for each member.
     pub nodes: BTreeMap<NodeKey, Node>,
+    /// The zones of the nodes.
+    pub zones: Zones,
     /// Client port on every node.
     pub client_port: u16,
     /// The addresses that the client port listens on.
@@ -201,7 +204,7 @@ impl Spec {
     /// The URLs that clients of the old members can use without other changes.
     pub(crate) fn endpoints_for_old_clients(&self) -> Vec<String> {
         let url = |node: &Node| {
-            let plaintext = self.plaintext_url_at(&node.advertise);
+            let plaintext = self.plaintext_url_at(node.name_for_clients());
             plaintext.unwrap_or_else(|| self.client_url(node))
         };
         self.nodes.values().map(url).collect()
@@ -209,7 +212,7 @@ impl Spec {
 
     /// Client URL of a node.
     pub fn client_url(&self, node: &Node) -> String {
-        address::https(&node.advertise, self.client_port)
+        address::https(node.name_for_clients(), self.client_port)
     }
 
     /// The endpoint that the helper uses to reach the member on its own host.
@@ -222,7 +225,10 @@ impl Spec {
         let nodes: Vec<String> = self
             .nodes
             .iter()
-            .map(|(key, node)| format!("{key}={}/{}/{}", node.host, node.address, node.advertise))
+            .map(|(key, node)| {
+                let text = format!("{key}={}/{}/{}", node.host, node.address, node.advertise);
+                node.client_sans().fold(text, |text, name| format!("{text}/{name}"))
+            })
             .collect();
         // Restoring different data makes it a different creation.
         let data = self.restore.as_ref().map(|restore| format!(" restored from {}", restore.from));

@@ -30,6 +30,7 @@ use crate::{
     pki::{issuer::Issuer, name_constraints::check_domain, renewal, trusted_roots::Roots},
     release::{checksums::Archives, version},
     system_user,
+    zones::Zones,
 };
 
 impl Spec {
@@ -103,6 +104,7 @@ impl Spec {
             name: name?,
             id: String::new(),
             version: version?,
+            zones: Zones::of(&config.common.nodes),
             nodes,
             client_port: client_port?,
             client_address,

@@ -6,6 +6,8 @@
 //! does not have the new URL either. Removals are recorded too, which distinguishes an interrupted
 //! scale-down from a split brain.
 
+use std::collections::BTreeSet;
+
 use formats::endpoint::Endpoint;
 
 use crate::{
@@ -70,11 +72,13 @@ pub(crate) fn as_interrupted_join(state: &ClusterState<'_>, member: &MemberFact)
     let mut manifests = state.observed_nodes().filter_map(|key| state.manifest(key));
     let key = manifests.find_map(|mut manifest| manifest.added.remove(peer_url))?;
     let url = Endpoint::split(peer_url).filter(|url| url.scheme == "https")?;
+    let client_host = member.client_host.as_deref().unwrap_or(url.host);
     Some(Former {
         key,
         host: url.authority.strip_suffix(&format!(":{}", url.port?))?.to_owned(),
         peer_url: peer_url.clone(),
-        client_url: address::https(url.host, state.desired.client_port),
+        addresses: BTreeSet::new(),
+        client_url: address::https(client_host, state.desired.client_port),
         is_live: state.hosts().any(|host| host.healthy_remote_voters.contains(&member.id)),
         is_unfinished: true,
     })

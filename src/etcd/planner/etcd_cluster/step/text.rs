@@ -212,6 +212,10 @@ fn removal(node: &NodeKey, member_id: Option<u64>, why: Removal) -> String {
     let member = member_id.map_or_else(|| "the member".to_owned(), |id| format!("member {id:x}"));
     match why {
         Removal::Lost => format!("remove {member} of node {node}, whose data is lost"),
+        Removal::SharesPeerUrl => format!(
+            "remove {member} of node {node} before its new host joins, because two members cannot \
+             share a peer URL"
+        ),
         Removal::Corrupt => format!("remove {member} of node {node}, whose data is corrupt"),
         Removal::Withdrawn => format!("withdraw node {node} from the old cluster"),
         Removal::Relocated(tolerance) => format!(

@@ -220,20 +220,16 @@ fn other_peer_url(
         return None;
     }
     let options = options_of_origin(origin, host)?;
-    let can_work = peer_url::can_work(&options, etcd, &url);
     let Some(listed) = peer_url::working(&options, etcd) else {
-        let right = if can_work { url } else { peer_url::suggestion(&options)? };
+        let right = if peer_url::listens_at(&options, &url) {
+            url
+        } else {
+            peer_url::suggestion(&options)?
+        };
         return Some(peer_url::correction(&options, etcd, &right));
     };
-    let mut hint = KEEP_URLS.to_owned();
-    if can_work {
-        let id = etcd.member_id;
-        hint = format!(
-            "{hint} If the list is outdated, run `etcdctl member update {id:x} --peer-urls={url}` \
-             instead."
-        );
-    }
-    Some((format!("the member list has the peer URL {listed}, but the node has {url}"), hint))
+    let why = format!("the member list has the peer URL {listed}, but the node has {url}");
+    Some((why, KEEP_URLS.to_owned()))
 }
 
 /// Detects data that cannot be renamed into the member's new directory.
@@ -527,7 +523,7 @@ fn refuse_while_adopted(prior: &Desired, desired: &Desired, diagnostics: &mut Di
     let is_readdressed = desired.nodes.iter().any(|(key, node)| {
         prior.nodes.get(key).is_some_and(|was| {
             was.host == node.host
-                && (was.address, &was.advertise) != (node.address, &node.advertise)
+                && (was.addresses() != node.addresses() || was.advertised() != node.advertised())
         })
     });
     for (attribute, _) in [(Config::USER, prior.user != desired.user), (NODES, is_readdressed)]

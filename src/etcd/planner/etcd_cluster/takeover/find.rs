@@ -27,7 +27,8 @@ pub(crate) const BY_JOINING: &str = "Replace its members without downtime instea
 
 /// The hint for a node that differs from its member.
 pub(super) const KEEP_URLS: &str = "A takeover keeps the member's URLs. Set peer_port and the \
-                                    node's address or advertise to match them.";
+                                    node's address or advertise to match its peer URL. Another \
+                                    address for clients belongs in the node's client_address.";
 
 /// The hint for a member whose TLS settings rule out a takeover in place. Some rule out a join too.
 pub(crate) fn other_route(options: &Values) -> String {
@@ -100,7 +101,7 @@ impl Origin {
         let advertises =
             |url: &str| urls(options, "advertise-client-urls").any(|other| other == url);
         if !advertises(&url) {
-            if advertises(&address::http(&node.advertise, desired.client_port)) {
+            if advertises(&address::http(node.name_for_clients(), desired.client_port)) {
                 return refuse("the member serves its clients without TLS", other_route(options));
             }
             let others: Vec<&str> = urls(options, "advertise-client-urls").collect();
@@ -110,7 +111,8 @@ impl Origin {
                      them to {url}",
                     others.join(", ")
                 ),
-                "Set client_port and the node's address or advertise to match the current URL.",
+                "Set client_port to match the current URL. If its host differs from that of the \
+                 peer URL, set the node's client_address, or client_advertise for a name.",
             );
         }
         let pair = |prefix: &str| {

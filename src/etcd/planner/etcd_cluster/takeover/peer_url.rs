@@ -54,8 +54,7 @@ pub(crate) fn suggestion(options: &Values) -> Option<String> {
         let is_local = |address: IpAddr| address.is_loopback() || address.is_unspecified();
         url.host != "localhost" && !url.host.parse().is_ok_and(is_local)
     };
-    let listeners = listeners(options).into_iter().filter_map(Endpoint::split);
-    let listeners: Vec<_> = listeners.filter(|listener| listener.scheme == "https").collect();
+    let listeners: Vec<_> = tls_listeners(options).collect();
     if let Some(listener) = listeners.iter().find(|listener| is_remote(listener)) {
         return Some(address::https(listener.host, listener.port?));
     }
@@ -66,31 +65,39 @@ pub(crate) fn suggestion(options: &Values) -> Option<String> {
 
 /// Whether peers could reach the member at `url` over TLS. Only a member without peers can use the
 /// name `localhost`.
-pub(super) fn can_work(options: &Values, etcd: &EtcdFact, url: &str) -> bool {
+fn can_work(options: &Values, etcd: &EtcdFact, url: &str) -> bool {
     let Some(listed) = Endpoint::split(url).filter(|listed| listed.scheme == "https") else {
         return false;
     };
-    let address = listed.host.parse::<IpAddr>().ok();
-    if address.is_some_and(|address| address.is_loopback())
-        || (listed.host == "localhost" && etcd.members.len() > 1)
-    {
+    let has_peers = etcd.members.len() > 1;
+    let is_loopback = listed.host.parse().is_ok_and(|address: IpAddr| address.is_loopback());
+    if is_loopback || (listed.host == "localhost" && has_peers) {
         return false;
     }
     // The operator chose it, for example for a port mapping.
     if urls(options, BOOTSTRAP_URLS).any(|own| own == url) {
         return true;
     }
-    // Behind NAT, a member advertises an address that it does not listen on.
+    // Behind NAT, a member is listed at an address that it does not listen on. Replacing that
+    // would cut it off at its next restart, so a member that follows its peers keeps it.
     let mut advertised = urls(options, "advertise-client-urls").filter_map(Endpoint::split);
-    let is_advertised = advertised.any(|other| other.host == listed.host);
-    let reaches = |listener: &Endpoint<'_>| {
-        let bound = listener.socket().map(|socket| socket.ip());
-        let is_other_address =
-            |(bound, listed): (IpAddr, IpAddr)| !bound.is_unspecified() && bound != listed;
-        is_advertised || !bound.zip(address).is_some_and(is_other_address)
-    };
-    let mut listeners = listeners(options).into_iter().filter_map(Endpoint::split);
-    listeners.any(|listener| {
-        listener.scheme == "https" && listener.port == listed.port && reaches(&listener)
+    let may_be_nat =
+        (has_peers && etcd.linearizable) || advertised.any(|one| one.host == listed.host);
+    let has_port = tls_listeners(options).any(|listener| listener.port == listed.port);
+    listens_at(options, url) || (may_be_nat && has_port)
+}
+
+/// Whether a listener has the port of `url`, and no other address than it.
+pub(super) fn listens_at(options: &Values, url: &str) -> bool {
+    let Some(url) = Endpoint::split(url) else { return false };
+    tls_listeners(options).any(|listener| {
+        let bound = listener.socket().map(|socket| socket.ip()).filter(|ip| !ip.is_unspecified());
+        let addresses = bound.zip(url.host.parse::<IpAddr>().ok());
+        listener.port == url.port && addresses.is_none_or(|(bound, other)| bound == other)
     })
+}
+
+fn tls_listeners(options: &Values) -> impl Iterator<Item = Endpoint<'_>> {
+    let listeners = listeners(options).into_iter().filter_map(Endpoint::split);
+    listeners.filter(|listener| listener.scheme == "https")
 }

@@ -95,12 +95,25 @@ fn a_host_that_waits_for_its_turn_is_not_drained() {
 }
 
 #[test]
-fn a_link_that_connects_and_stalls_points_to_the_mtu() {
-    let findings = diagnosed(|observed| {
-        etcd_mut(observed, "3").linearizable = false;
-        host_mut(observed, "3").dials.to_mut().insert("10.0.1.11:2380".to_owned(), Dial::Accepted);
-    });
-    assert!(findings.contains("MTU") && findings.contains("tracepath -n 10.0.1.11"));
+fn peer_errors_come_first_and_only_a_stall_points_to_the_mtu() {
+    let findings = |errors: &[&str], is_stalled: bool| {
+        diagnosed(|observed| {
+            etcd_mut(observed, "3").linearizable = false;
+            host_mut(observed, "3")
+                .dials
+                .to_mut()
+                .insert("10.0.1.11:2380".to_owned(), Dial::Accepted);
+            let unit = unit_mut(observed, "3");
+            *unit.peer_errors.to_mut() = errors.iter().map(ToString::to_string).collect();
+            unit.has_stalled_peer = is_stalled.into();
+        })
+    };
+    assert!(!findings(&[], false).contains("MTU"));
+    let mismatch = findings(&["x509: certificate is valid for etcd-2"], false);
+    assert!(mismatch.contains("valid for etcd-2") && !mismatch.contains("MTU"), "{mismatch}");
+    let stall = findings(&["TLS handshake timeout"], true);
+    let (before, after) = stall.split_once("MTU").expect("the MTU");
+    assert!(before.contains("handshake timeout") && after.contains("tracepath -n 10.0.1.11"));
 }
 
 #[test]
@@ -109,6 +122,7 @@ fn a_stopped_ca_comes_before_its_symptom_and_is_no_firewall() {
     let mut observed = observed(&desired);
     host_mut(&mut observed, "1").ca_connection = Err("connection refused".to_owned()).into();
     let ca = Authority {
+        zones: crate::zones::ZoneTolerance::default(),
         standbys: Vec::new(),
         backups: Vec::new(),
         name: "main".to_owned(),

@@ -1,5 +1,7 @@
 //! What a member reports about itself and its cluster.
 
+use std::collections::BTreeSet;
+
 use formats::etcd::{
     alarm::Alarm,
     divergence::Position,
@@ -39,6 +41,9 @@ pub struct EtcdFact {
     /// An upper bound on nearly all of its recent WAL fsync durations, if measured.
     #[serde(skip)]
     pub disk_ms: Transient<u32>,
+    /// The IDs of the members with which it has a working connection, if it was asked.
+    #[serde(skip)]
+    pub active_peers: Transient<BTreeSet<u64>>,
     /// Revision of its key-value store.
     #[serde(skip)]
     pub revision: Transient<i64>,
@@ -175,6 +180,9 @@ pub struct MemberFact {
     /// Empty until a member that joins has started once.
     pub name: String,
     pub peer_urls: Vec<String>,
+    /// The host in its client URL, if that is in none of its peer URLs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client_host: Option<String>,
     pub is_learner: bool,
     /// Whether it has published its client URLs, which a member does when it first reaches a
     /// quorum.

@@ -15,7 +15,10 @@ mod pki;
 mod service;
 mod transient;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
 
 pub use check_result::CheckResult;
 pub use copies::{CopiesFact, DatabaseFact};
@@ -130,6 +133,13 @@ pub struct HostFacts {
     /// Advertised names of other members that do not resolve on this host.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unresolved: Vec<String>,
+    /// The addresses to which the other advertised names resolve on this host.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub resolved: BTreeMap<String, BTreeSet<IpAddr>>,
+    /// For URLs whose names resolve to unexpected addresses, the ID of the member that answers
+    /// there; 0 if none does.
+    #[serde(skip)]
+    pub name_answers: Transient<BTreeMap<String, u64>>,
     /// File systems, by a path on them. Not stored, because free space changes constantly.
     #[serde(skip)]
     pub space: Transient<BTreeMap<String, SpaceFact>>,

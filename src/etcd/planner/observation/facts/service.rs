@@ -71,6 +71,12 @@ pub struct UnitFact {
     /// Why systemd could not set up its process. Only observed together with `reason`.
     #[serde(skip)]
     pub setup_error: Transient<String>,
+    /// What a running member has recently logged about its peers. Only `doctor` asks for it.
+    #[serde(skip)]
+    pub peer_errors: Transient<Vec<String>>,
+    /// Whether one of those errors is a timeout on an established connection.
+    #[serde(skip)]
+    pub has_stalled_peer: Transient<bool>,
     /// Whether it is an active timer that will never fire again. A timer whose service is running
     /// does not count, although systemd shows no next run for it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

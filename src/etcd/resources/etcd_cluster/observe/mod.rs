@@ -6,8 +6,8 @@ use std::{net::SocketAddr, time::Duration};
 
 use futures::future::join_all;
 use host::proto::{
-    CertificateQuery, EtcdQuery, FileQuery, ListenerQuery, ObserveRequest, ReadRbacRequest,
-    RecordedCalls,
+    CertificateQuery, EtcdQuery, FileQuery, ListenerQuery, NameProbe, ObserveRequest,
+    ReadRbacRequest, RecordedCalls,
 };
 pub(super) use old_members::{add_old_members, old_member};
 pub(crate) use old_members::{old_member_requests, store_old_members};
@@ -170,7 +170,7 @@ async fn observe_nodes(
         for query in &mut request.etcd {
             query.lazy_alarms = !probes.commits;
         }
-        request
+        if probes.commits { request } else { with_network(request, desired, key) }
     };
     let (facts, failures) = observe_hosts(hosts, &owner, limit, request).await;
     let mut observed = Observed::of(facts);
@@ -243,8 +243,8 @@ async fn add_members_in_rotation(
 
 /// The first round of [`refresh`], and what an `etcd_rbac` reads.
 pub(super) fn recorded_calls(desired: &Desired, key: &NodeKey) -> RecordedCalls {
-    let mut observe =
-        ObserveRequest { issuers: vec![desired.issuer.file_path()], ..request(desired, key) };
+    let mut observe = with_network(request(desired, key), desired, key);
+    observe.issuers = vec![desired.issuer.file_path()];
     observe.etcd.iter_mut().for_each(|query| query.lazy_alarms = true);
     // Listing all processes would reveal the settings of every etcd on the host, so a takeover
     // stays unknown.
@@ -357,7 +357,7 @@ pub(super) fn diagnose_start(desired: &Desired, key: &NodeKey) -> ObserveRequest
     ObserveRequest {
         units: vec![unit.clone()],
         reasons: vec![unit],
-        names: desired.peer_names(key),
+        names: desired.advertised_names(key),
         dials: peer_ports(desired, key),
         firewall_address: desired.nodes[key].address.to_string(),
         ..ObserveRequest::default()
@@ -367,21 +367,25 @@ pub(super) fn diagnose_start(desired: &Desired, key: &NodeKey) -> ObserveRequest
 /// Queries whether a member that is starting serves its peers yet.
 pub(super) fn peer_port(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     let own = SocketAddr::from((desired.nodes[key].address, desired.peer_port));
+    let endpoint = format!("https://{own}");
+    ObserveRequest {
+        units: vec![names::unit(&desired.name, key)],
+        peer_ports: vec![EtcdQuery { endpoint, timeout_ms: 1000, ..as_peer(desired, key) }],
+        ..ObserveRequest::default()
+    }
+}
+
+/// The credentials with which the member of a node connects to its peers.
+fn as_peer(desired: &Desired, key: &NodeKey) -> EtcdQuery {
     let stem = match desired.trust {
         Trust::PreviousTool => kept_stem(&desired.name, key, Role::Peer),
         Trust::Issuer | Trust::Both => desired.certificate_stem(key, Role::Peer.as_str()),
     };
-    ObserveRequest {
-        units: vec![names::unit(&desired.name, key)],
-        peer_ports: vec![EtcdQuery {
-            endpoint: format!("https://{own}"),
-            ca_path: desired.trusted_path(),
-            certificate_path: format!("{stem}.crt"),
-            key_path: format!("{stem}.key"),
-            timeout_ms: 1000,
-            ..EtcdQuery::default()
-        }],
-        ..ObserveRequest::default()
+    EtcdQuery {
+        ca_path: desired.trusted_path(),
+        certificate_path: format!("{stem}.crt"),
+        key_path: format!("{stem}.key"),
+        ..EtcdQuery::default()
     }
 }
 
@@ -406,7 +410,7 @@ pub(super) fn ports_and_names(desired: &Desired, key: &NodeKey) -> ObserveReques
     ObserveRequest {
         ports: desired.ports().into_iter().map(u32::from).collect(),
         listeners: vec![listeners(desired, key)],
-        names: desired.peer_names(key),
+        names: desired.advertised_names(key),
         firewall_address: desired.nodes[key].address.to_string(),
         ..ObserveRequest::default()
     }
@@ -448,7 +452,7 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     ObserveRequest {
         dials,
         firewall_address,
-        names: desired.peer_names(key),
+        names: desired.advertised_names(key),
         reasons: vec![names::unit(&desired.name, key)],
         listeners: vec![listeners(desired, key)],
         files: file_queries(queries(desired, key)),
@@ -476,6 +480,34 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
             .collect(),
         ..ObserveRequest::default()
     }
+}
+
+/// Adds the probes of who answers where, which a refresh and `status` report.
+pub(crate) fn with_network(
+    mut request: ObserveRequest,
+    desired: &Desired,
+    key: &NodeKey,
+) -> ObserveRequest {
+    request.etcd[0].links = desired.nodes.len() > 2;
+    for (_, node) in desired.nodes.iter().filter(|(other, _)| *other != key) {
+        let peer = EtcdQuery {
+            endpoint: desired.peer_url(node),
+            is_peer_url: true,
+            ..as_peer(desired, key)
+        };
+        let client = remote_member(desired, key, desired.client_url(node));
+        let probes = [
+            (Some(&node.advertise), peer, node.address),
+            (node.client_advertise.as_ref(), client, node.address_for_clients()),
+        ];
+        for (name, query, address) in probes {
+            if name.is_some_and(|name| request.names.contains(name)) {
+                let member = Some(EtcdQuery { timeout_ms: 3000, lazy_alarms: true, ..query });
+                request.name_probes.push(NameProbe { member, address: address.to_string() });
+            }
+        }
+    }
+    request
 }
 
 fn certificate_queries(desired: &Desired, key: &NodeKey) -> Vec<CertificateQuery> {

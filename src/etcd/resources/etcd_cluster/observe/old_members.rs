@@ -70,13 +70,13 @@ pub(crate) async fn add_old_members(
             store_old_members(desired, observed, key, response);
         }
     }
-    if !observed.bootstrapped() && !desired.migration.is_plaintext() {
+    if !observed.bootstrapped() {
         add_peer_responses(hosts, desired, observed, limit).await;
     }
 }
 
-/// Presents a new member's peer certificate to the old members, whose peers may have another CA
-/// than their clients.
+/// Queries the old members as a learner will: at their listed peer URLs, which may be outdated, and
+/// with a peer certificate, which may need another CA than that of their clients.
 async fn add_peer_responses(
     hosts: &Hosts,
     desired: &Desired,
@@ -92,12 +92,12 @@ async fn add_peer_responses(
         .values_mut()
         .filter_map(|etcd| {
             let own = etcd.members.iter().find(|member| member.id == etcd.member_id)?;
-            let query = EtcdQuery {
-                certificate_path: format!("{stem}.crt"),
-                key_path: format!("{stem}.key"),
-                is_peer_url: true,
-                ..old_member(desired, key, own.peer_urls.first()?.clone())
-            };
+            let mut query = old_member(desired, key, own.peer_urls.first()?.clone());
+            query.is_peer_url = true;
+            if !desired.migration.is_plaintext() {
+                query.certificate_path = format!("{stem}.crt");
+                query.key_path = format!("{stem}.key");
+            }
             Some((etcd, query))
         })
         .unzip();

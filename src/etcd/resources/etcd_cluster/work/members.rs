@@ -206,8 +206,7 @@ impl ClusterWork<'_> {
         }
         // A DNS record that the same apply creates may still appear.
         if is_over
-            && let Some(refusal) =
-                ClusterState::new(self.desired, &observed).unresolved_refusal(key)
+            && let Some(refusal) = ClusterState::new(self.desired, &observed).name_refusal(key)
         {
             *lock_ignoring_poison(&self.waiting) = None;
             return refusal.into();

@@ -20,8 +20,7 @@ use crate::{
                 manifest::disks_on,
                 membership::{Standing, label},
             },
-            network::resolution,
-            old_cluster,
+            network, old_cluster,
             permission::denied,
             safety::{may_disrupt, may_leave},
         },
@@ -173,6 +172,9 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
                     why: obstacle.clone(),
                 });
             }
+            (Need::Add, None) if let Some(why) = wrong_record(state) => {
+                plan.block(Blocker::CannotJoin { node: Location::of(state.desired, key), why });
+            }
             (Need::Add, None) => add(state.desired, key, host, plan),
             (Need::ReplaceLearner(member_id) | Need::Replace(member_id), None) => {
                 replace(state, key, host, member_id, plan);
@@ -198,7 +200,7 @@ pub(crate) fn lost_member_removal(
 /// Removes a member whose data is lost, when a former member cannot be removed for lack of quorum.
 /// The dead member then no longer counts towards the quorum size.
 pub(crate) fn remove_lost_member(state: &ClusterState<'_>, nodes: &[&NodeKey]) -> Option<Step> {
-    if denied(state).is_some() || resolution::obstacle(state).is_some() {
+    if denied(state).is_some() || network::names::missing_records(state).is_some() {
         return None;
     }
     nodes.iter().find_map(|key| {
@@ -207,9 +209,18 @@ pub(crate) fn remove_lost_member(state: &ClusterState<'_>, nodes: &[&NodeKey]) -
             return None;
         };
         may_leave(state, key, member_id).ok()?;
-        let node = (*key).clone();
-        Some(Step::RemoveMember { node, member_id: Some(member_id), why: Removal::Lost })
+        Some(removal(state, key, member_id))
     })
+}
+
+/// The removal of a voter whose node has no data. If the node has moved and keeps its peer URL,
+/// that voter may be healthy on the former host.
+fn removal(state: &ClusterState<'_>, key: &NodeKey, member_id: u64) -> Step {
+    let url = state.desired.peer_url(&state.desired.nodes[key]);
+    let mut former = state.desired.change.former.iter();
+    let has_moved = former.any(|former| former.key == *key && former.peer_url == url);
+    let why = if has_moved { Removal::SharesPeerUrl } else { Removal::Lost };
+    Step::RemoveMember { node: key.clone(), member_id: Some(member_id), why }
 }
 
 /// The steps that remove a new node's learner after a failed change. The node is not in the state,
@@ -242,7 +253,12 @@ fn has_stale_initial_cluster(state: &ClusterState<'_>, key: &NodeKey, host: &Hos
 /// Why a member that is removed now could not rejoin.
 pub(crate) fn join_obstacle(state: &ClusterState<'_>) -> Option<Obstacle> {
     let denied = denied(state).map(|[why, commands]| Obstacle::Denied { why, commands });
-    denied.or_else(|| obstacle(state))
+    denied.or_else(|| obstacle(state)).or_else(|| wrong_record(state))
+}
+
+/// A record that prevents a join, but not the removal of a dead member before it.
+fn wrong_record(state: &ClusterState<'_>) -> Option<Obstacle> {
+    network::names::obstacle(state).map(Obstacle::Diagnosed)
 }
 
 /// What prevents any node from joining.
@@ -256,7 +272,7 @@ fn obstacle(state: &ClusterState<'_>) -> Option<Obstacle> {
         let etcdctl = names::etcdctl(&state.desired.name);
         return Some(Obstacle::UnmanagedMember { member, id, etcdctl });
     }
-    if let Some(obstacle) = resolution::obstacle(state) {
+    if let Some(obstacle) = network::names::missing_records(state) {
         return Some(Obstacle::Diagnosed(obstacle));
     }
     let is_joining = |key: &&NodeKey| {
@@ -317,11 +333,7 @@ fn replace(
         return;
     }
     plan.extend(move_leader_first(state, key));
-    plan.push_once(Step::RemoveMember {
-        node: key.clone(),
-        member_id: Some(member_id),
-        why: Removal::Lost,
-    });
+    plan.push_once(removal(state, key, member_id));
     add(state.desired, key, host, plan);
 }
 

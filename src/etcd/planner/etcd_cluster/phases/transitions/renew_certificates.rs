@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 
 use crate::{
-    config::address::host_port,
     etcd_cluster::{
         change::Desired,
         phases::transitions::stage::{Stage, Task},
-        state::cluster::ClusterState,
+        state::{cluster::ClusterState, network::reachability::Port},
     },
     name::NodeKey,
 };
@@ -38,8 +37,7 @@ pub(crate) fn verification(desired: &Desired) -> Vec<Stage> {
 
 /// The ports on which the member of a node presents a certificate.
 pub fn tls_ports(desired: &Desired, key: &NodeKey) -> [String; 2] {
-    let address = desired.nodes[key].address.to_string();
-    [desired.client_port, desired.peer_port].map(|port| host_port(&address, port))
+    Port::ALL.map(|port| port.listener(desired, &desired.nodes[key]))
 }
 
 /// The first port at which the member of a node presents a replaced certificate, or none of those

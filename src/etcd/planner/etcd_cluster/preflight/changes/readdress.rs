@@ -20,9 +20,9 @@ use crate::{
         state::{
             cluster::ClusterState,
             network::{
+                names,
                 peer_urls::has_lost_address,
                 reachability::{cut_off, firewall_hint, former_peer_ports},
-                resolution,
             },
         },
     },
@@ -88,11 +88,12 @@ pub(crate) fn check(before: &Desired, desired: &Desired, diagnostics: &mut Diagn
     let (old, new): (Vec<String>, Vec<String>) = urls.unzip();
     let added: Vec<&String> = new.iter().filter(|url| !old.contains(url)).collect();
     if !added.is_empty() {
+        let has_new_port = before.client_port != desired.client_port;
         let all: Vec<&str> = old.iter().chain(added).map(String::as_str).collect();
         let all = all.join(",");
         diagnostics
             .warning(
-                Config::CLIENT_PORT,
+                if has_new_port { Config::CLIENT_PORT } else { NODES },
                 format!("The client endpoints of cluster {} will change", desired.name),
                 "Each member stops serving its old endpoint when it restarts.",
             )
@@ -137,7 +138,7 @@ fn connectivity_fault(state: &ClusterState<'_>) -> Option<(String, String)> {
     if state.desired.change.former_places.is_empty() {
         return None;
     }
-    if let Some(obstacle) = resolution::obstacle(state) {
+    if let Some(obstacle) = names::obstacle(state) {
         return Some((format!("{obstacle}."), String::new()));
     }
     let all: Vec<&NodeKey> = state.nodes().collect();

@@ -11,7 +11,7 @@ use crate::{
 pub(crate) fn problems(state: &ClusterState<'_>) -> Vec<Problem> {
     let mut found = Vec::new();
     for (key, node) in &state.desired.nodes {
-        let name = &node.advertise;
+        let name = node.name_for_clients();
         let mapped = state
             .host(key)
             .and_then(|host| host.loopback_names.observed()?.get(&name.to_ascii_lowercase()));
@@ -19,16 +19,22 @@ pub(crate) fn problems(state: &ClusterState<'_>) -> Vec<Problem> {
         else {
             continue;
         };
+        let has_own = node.client_advertise.is_some();
+        let attribute = if has_own { NodeConfig::CLIENT_ADVERTISE } else { NodeConfig::ADVERTISE };
         let text = format!("{name} resolves to {mapped} on {}", node.host);
         let problem = Problem::new(ProblemKind::NameResolution, &text)
             .summary(text)
-            .at(NodeConfig::path(key.as_str(), NodeConfig::ADVERTISE))
+            .at(NodeConfig::path(key.as_str(), attribute))
             .detail(format!(
                 "The host's /etc/hosts maps the name to an address that the member does not \
                      listen on, so local clients cannot connect to {}.",
                 state.desired.client_url(node)
             ))
-            .hint(format!("In /etc/hosts on {}, map {name} to {}.", node.host, node.address));
+            .hint(format!(
+                "In /etc/hosts on {}, map {name} to {}.",
+                node.host,
+                node.address_for_clients()
+            ));
         found.push(problem);
     }
     found

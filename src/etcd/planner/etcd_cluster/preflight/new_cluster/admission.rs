@@ -28,7 +28,7 @@ use crate::{
                 machines::{duplicate_machine, report_clones},
                 root_certificate::check_root,
             },
-            network::{port_conflict, reachability, resolution},
+            network::{self, port_conflict, reachability},
         },
     },
     host::{disk_space, unmanaged},
@@ -85,7 +85,7 @@ pub(crate) fn admit(state: &ClusterState<'_>, id: Option<&str>, diagnostics: &mu
     }
     diagnostics.extend(state.desired.warnings(loopback::problems(state)));
     reachability::warn(state, diagnostics);
-    diagnostics.extend(state.desired.warnings(resolution::problem(state)));
+    diagnostics.extend(state.desired.warnings(network::names::problem(state)));
     check_user(state, diagnostics);
     check_exists(state, id, diagnostics);
 }
@@ -101,7 +101,7 @@ pub(crate) fn admit_readdressed(
         let Some(host) = state.host(key) else {
             continue;
         };
-        if was.address != now.address {
+        if was.addresses() != now.addresses() {
             check_address(now, host, key, diagnostics);
         }
         if before.ports() != desired.ports() {
@@ -183,6 +183,21 @@ fn check_address(node: &Node, host: &HostFacts, key: &NodeKey, diagnostics: &mut
             .hint(format!(
                 "Set address in node \"{key}\" to one of these. If other hosts connect to a \
                  different address, set advertise to it."
+            ));
+    }
+    if let Some(address) = node.client_address.filter(|address| host.lacks_address(*address)) {
+        diagnostics
+            .error(
+                NodeConfig::path(key.as_str(), NodeConfig::CLIENT_ADDRESS),
+                format!("Host {} has no address {address}", node.host),
+                format!(
+                    "The member could not listen there. The host has {}.",
+                    host.addresses.join(", ")
+                ),
+            )
+            .hint(format!(
+                "Set client_address in node \"{key}\" to one of these. If clients connect to a \
+                 different address, set client_advertise to it."
             ));
     }
 }

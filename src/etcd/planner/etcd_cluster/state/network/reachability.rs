@@ -1,6 +1,6 @@
 //! Connections to members that a firewall drops or rejects.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, net::IpAddr};
 
 use model::Diagnostics;
 use planning::text::sentence;
@@ -15,21 +15,65 @@ use crate::{
     observation::facts::Dial,
 };
 
+/// One of the two ports of a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Port {
+    Client,
+    Peer,
+}
+
+impl Port {
+    pub(crate) const ALL: [Self; 2] = [Self::Client, Self::Peer];
+
+    fn number(self, desired: &Desired) -> u16 {
+        match self {
+            Self::Client => desired.client_port,
+            Self::Peer => desired.peer_port,
+        }
+    }
+
+    /// The name or address that others connect to.
+    pub(crate) fn name(self, node: &Node) -> &str {
+        match self {
+            Self::Client => node.name_for_clients(),
+            Self::Peer => &node.advertise,
+        }
+    }
+
+    /// The address that the member listens on.
+    pub(crate) fn address(self, node: &Node) -> IpAddr {
+        match self {
+            Self::Client => node.address_for_clients(),
+            Self::Peer => node.address,
+        }
+    }
+
+    /// The `host:port` that others connect to.
+    pub(crate) fn advertised(self, desired: &Desired, node: &Node) -> String {
+        host_port(self.name(node), self.number(desired))
+    }
+
+    /// The `address:port` that the member listens on.
+    pub(crate) fn listener(self, desired: &Desired, node: &Node) -> String {
+        host_port(&self.address(node).to_string(), self.number(desired))
+    }
+}
+
 /// The peer addresses that the host of `key` probes. The node's own
 /// address comes last, to check whether its member is listening.
 pub fn peer_ports(desired: &Desired, key: &NodeKey) -> Vec<String> {
-    ports(desired, key, desired.peer_port)
+    ports(desired, key, Port::Peer)
 }
 
 /// Like [`peer_ports`], for the client port.
 pub fn client_ports(desired: &Desired, key: &NodeKey) -> Vec<String> {
-    ports(desired, key, desired.client_port)
+    ports(desired, key, Port::Client)
 }
 
-fn ports(desired: &Desired, key: &NodeKey, port: u16) -> Vec<String> {
+fn ports(desired: &Desired, key: &NodeKey, port: Port) -> Vec<String> {
     let others = desired.nodes.iter().filter(|(other, _)| *other != key);
-    let others = others.map(|(_, node)| host_port(&node.advertise, port));
-    others.chain([own_port(&desired.nodes[key], port)]).collect()
+    let others = others.map(|(_, node)| port.advertised(desired, node));
+    others.chain([port.listener(desired, &desired.nodes[key])]).collect()
 }
 
 /// The previous peer addresses that no node has any longer.
@@ -40,18 +84,15 @@ pub fn former_peer_ports(desired: &Desired) -> Vec<String> {
     vacated.map(|listener| listener.to_string()).collect()
 }
 
-fn own_port(node: &Node, port: u16) -> String {
-    host_port(&node.address.to_string(), port)
-}
-
 /// Why a port that is open on its own host is refused from another one.
 const REJECTED: &str = "the port is open, but a firewall rejects the connection";
 
 /// Whether a firewall rejects the connections of one node to a port of another.
-fn is_rejected(state: &ClusterState<'_>, from: &NodeKey, to: &NodeKey, port: u16) -> bool {
+fn is_rejected(state: &ClusterState<'_>, from: &NodeKey, to: &NodeKey, port: Port) -> bool {
     let node = &state.desired.nodes[to];
-    let listens = state.host(to).is_some_and(|host| host.connects_to(&own_port(node, port)));
-    let advertised = host_port(&node.advertise, port);
+    let listens =
+        state.host(to).is_some_and(|host| host.connects_to(&port.listener(state.desired, node)));
+    let advertised = port.advertised(state.desired, node);
     listens && state.host(from).is_some_and(|host| host.dial(&advertised) == Some(&Dial::Refused))
 }
 
@@ -62,9 +103,8 @@ pub(crate) fn peer_port_blocker(state: &ClusterState<'_>) -> Option<Blocker> {
     let moved = keys().filter(|key| {
         state.desired.change.former_places.contains_key(*key) && state.is_healthy(key)
     });
-    let rejected: Vec<&NodeKey> = moved
-        .filter(|to| keys().any(|from| is_rejected(state, from, to, state.desired.peer_port)))
-        .collect();
+    let rejected: Vec<&NodeKey> =
+        moved.filter(|to| keys().any(|from| is_rejected(state, from, to, Port::Peer))).collect();
     let ports = cut_off(state, &rejected);
     (!ports.is_empty()).then(|| Blocker::PeerPortRejected { ports, hint: firewall_hint(state) })
 }
@@ -72,10 +112,10 @@ pub(crate) fn peer_port_blocker(state: &ClusterState<'_>) -> Option<Blocker> {
 /// Describes the blocked peer connections to and from `nodes`. Unobserved hosts are skipped,
 /// because they may be down.
 pub fn cut_off(state: &ClusterState<'_>, nodes: &[&NodeKey]) -> Vec<String> {
-    describe(state, nodes, state.desired.peer_port)
+    describe(state, nodes, Port::Peer)
 }
 
-fn describe(state: &ClusterState<'_>, nodes: &[&NodeKey], port: u16) -> Vec<String> {
+fn describe(state: &ClusterState<'_>, nodes: &[&NodeKey], port: Port) -> Vec<String> {
     let blocked_connections = blocked_connections(state, port);
     let of_nodes = blocked_connections.into_iter().filter_map(|(key, (port, callers))| {
         let callers = callers.into_iter();
@@ -92,14 +132,14 @@ fn describe(state: &ClusterState<'_>, nodes: &[&NodeKey], port: u16) -> Vec<Stri
 /// For each node, its address and the nodes that cannot reach it, with the reason.
 type BlockedConnections<'a> = BTreeMap<&'a NodeKey, (String, Vec<(&'a NodeKey, &'a str)>)>;
 
-fn blocked_connections<'a>(state: &'a ClusterState<'_>, number: u16) -> BlockedConnections<'a> {
+fn blocked_connections<'a>(state: &'a ClusterState<'_>, kind: Port) -> BlockedConnections<'a> {
     let observed_nodes = || state.desired.nodes.iter().filter(|(key, _)| state.host(key).is_some());
     let mut blocked_connections = BlockedConnections::new();
     for (key, node) in observed_nodes() {
-        let port = host_port(&node.advertise, number);
+        let port = kind.advertised(state.desired, node);
         let callers = observed_nodes().filter(|(caller, _)| *caller != key);
         let callers = callers.filter_map(|(caller, _)| {
-            if is_rejected(state, caller, key, number) {
+            if is_rejected(state, caller, key, kind) {
                 return Some((caller, REJECTED));
             }
             let Dial::Unreachable(why) = state.host(caller)?.dial(&port)? else { return None };
@@ -121,13 +161,13 @@ pub fn firewall_hint(state: &ClusterState<'_>) -> String {
     format!(
         "open TCP ports {peer} and {client} between all hosts of the cluster, and {client} to its \
          clients. {}",
-        advice(state, &[peer, client])
+        advice(state, Port::Peer, &[peer, client])
     )
 }
 
-/// The commands that open `ports` on the hosts where the first of them is blocked.
-fn advice(state: &ClusterState<'_>, ports: &[u16]) -> String {
-    let hosts = blocked_connections(state, ports[0]).into_keys().map(|key| {
+/// The commands that open `ports` on the hosts where `blocked` cannot be reached.
+fn advice(state: &ClusterState<'_>, blocked: Port, ports: &[u16]) -> String {
+    let hosts = blocked_connections(state, blocked).into_keys().map(|key| {
         let detected = state.host(key).and_then(|host| host.firewall.observed()?.as_ref());
         (&*state.desired.nodes[key].host, detected)
     });
@@ -140,13 +180,16 @@ pub(crate) fn blocked_ports(state: &ClusterState<'_>) -> Vec<String> {
     let client = state.desired.client_port;
     let client_hint = format!(
         "open TCP port {client} to the clients and the other hosts. {}",
-        advice(state, &[client])
+        advice(state, Port::Client, &[client])
     );
-    [(cut_off(state, &all), firewall_hint(state)), (describe(state, &all, client), client_hint)]
-        .into_iter()
-        .filter(|(blocked, _)| !blocked.is_empty())
-        .map(|(blocked, hint)| format!("{}: {hint}", blocked.join("; ")))
-        .collect()
+    [
+        (cut_off(state, &all), firewall_hint(state)),
+        (describe(state, &all, Port::Client), client_hint),
+    ]
+    .into_iter()
+    .filter(|(blocked, _)| !blocked.is_empty())
+    .map(|(blocked, hint)| format!("{}: {hint}", blocked.join("; ")))
+    .collect()
 }
 
 /// Warns before a cluster is created. This is not an error, because the same apply may open the

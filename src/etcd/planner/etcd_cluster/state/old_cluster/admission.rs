@@ -1,10 +1,18 @@
 //! The checks of the old cluster that precede each join.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
 
-use formats::{endpoint::has_scheme, etcd::etcd_request::Minor, pki::role::ROOT_USER};
+use formats::{
+    endpoint::{Endpoint, has_scheme},
+    etcd::etcd_request::Minor,
+    pki::role::ROOT_USER,
+};
 
 use crate::{
+    config::address,
     etcd_cluster::{
         change::Desired,
         refusal::BY_SNAPSHOT,
@@ -37,6 +45,7 @@ pub(crate) fn join_obstacle(state: &ClusterState<'_>) -> Option<String> {
         .or_else(|| each.find_map(|(endpoint, etcd)| unsuitable(desired, endpoint, etcd)))
         .or_else(|| other_cluster(state, &responses))
         .or_else(|| endpoint_mismatch(state, &responses))
+        .or_else(|| responses.iter().find_map(|(url, etcd)| local_peer_url(state, url, etcd)))
         .or_else(|| {
             state.old_responses().find_map(|(key, endpoint, etcd)| {
                 unreachable_peer(&desired.label(key), endpoint, etcd)
@@ -117,10 +126,40 @@ fn connection_hint(desired: &Desired, etcd: &EtcdFact) -> String {
     }
 }
 
+/// A member that was first started with etcd's defaults is listed at `localhost`, where a learner
+/// on another host would look for it.
+fn local_peer_url(state: &ClusterState<'_>, endpoint: &str, etcd: &EtcdFact) -> Option<String> {
+    let is_local = |host: &str| {
+        host == "localhost"
+            || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback() || ip.is_unspecified())
+    };
+    let urls: Vec<_> = etcd.own_peer_urls().iter().filter_map(|url| Endpoint::split(url)).collect();
+    let listed = urls.first().filter(|_| urls.iter().all(|url| is_local(url.host)))?;
+    let host = Endpoint::split(endpoint)?.host;
+    let is_elsewhere =
+        |key| state.host(key).is_some_and(|own| !own.addresses.iter().any(|ip| ip == host));
+    if is_local(host) || !state.nodes().any(is_elsewhere) {
+        return None;
+    }
+    let url = format!("{}://{}", listed.scheme, address::host_port(host, listed.port?));
+    Some(format!(
+        "the member at {endpoint} has the peer URL {} in the member list, which no other host can \
+         reach. Make sure that its listen-peer-urls includes {url}, and run `etcdctl --endpoints \
+         {endpoint} member update {:x} --peer-urls={url}`",
+        etcd.own_peer_urls().join(", "),
+        etcd.member_id
+    ))
+}
+
 /// Why a learner could not connect to an old member's peer URL. Other defects of a peer certificate
 /// are for etcd to judge.
 fn unreachable_peer(node: &str, endpoint: &str, etcd: &EtcdFact) -> Option<String> {
     let peer = etcd.peer.observed()?;
+    let restrictions = if has_scheme(endpoint, "http") {
+        ""
+    } else {
+        ", and remove peer-cert-allowed-cn and peer-cert-allowed-hostname if the member has them"
+    };
     match peer.tls_fault() {
         Some(TlsFault::UnknownIssuer) => Some(format!(
             "the CA of issuer did not sign the peer certificate of the member at {endpoint}, and \
@@ -136,8 +175,7 @@ fn unreachable_peer(node: &str, endpoint: &str, etcd: &EtcdFact) -> Option<Strin
         Some(TlsFault::UnusableFile) | None => (!peer.reachable).then(|| {
             format!(
                 "{node} cannot query {}, the first peer URL of the member at {endpoint}: {}. {} \
-                 Otherwise check the firewall, and remove peer-cert-allowed-cn and \
-                 peer-cert-allowed-hostname if the member has them",
+                 Otherwise check the firewall{restrictions}",
                 etcd.own_peer_urls().first().map_or("", String::as_str),
                 peer.error,
                 if_outdated(etcd.member_id)

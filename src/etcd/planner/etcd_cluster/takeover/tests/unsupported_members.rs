@@ -62,7 +62,7 @@ fn refuses_unsupported_members_with_a_hint() {
         &expect![[r#"
             The etcd member on 10.0.1.11 cannot be taken over
             For node "1", no etcd process on the host has the peer URL https://10.0.1.11:2380 (found https://10.0.9.11:2380). Nothing was changed.
-            Hint: A takeover keeps the member's URLs. Set peer_port and the node's address or advertise to match them. If the member is down, start it.
+            Hint: A takeover keeps the member's URLs. Set peer_port and the node's address or advertise to match its peer URL. Another address for clients belongs in the node's client_address. If the member is down, start it.
         "#]],
     );
     replaced(
@@ -71,7 +71,7 @@ fn refuses_unsupported_members_with_a_hint() {
         &expect![[r#"
             The etcd member on 10.0.1.11 cannot be taken over
             For node "1", the member advertises the client URLs https://10.0.1.11:12379, but the configuration would change them to https://10.0.1.11:2379. Nothing was changed.
-            Hint: Set client_port and the node's address or advertise to match the current URL.
+            Hint: Set client_port to match the current URL. If its host differs from that of the peer URL, set the node's client_address, or client_advertise for a name.
         "#]],
     );
     replaced(

@@ -64,6 +64,7 @@ fn joined() -> Observed {
     let mut observed = fixture::observed(&joining());
     relist(&mut observed, |members| {
         members.extend(OLD.map(|id| MemberFact {
+            client_host: None,
             id,
             name: format!("old-{id}"),
             peer_urls: vec![url("https", id, 2380)],

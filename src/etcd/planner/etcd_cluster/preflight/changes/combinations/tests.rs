@@ -65,7 +65,7 @@ fn port_and_name_changes_require_a_separate_apply() {
     assert_eq!(check(|desired| desired.client_port = 1), [CLIENTS]);
     assert_eq!(check(|desired| desired.peer_port = 1), [""; 0]);
     let named = check(|desired| node(desired).advertise = "db2.example".to_owned());
-    assert_eq!(named, [CLIENTS]);
+    assert_eq!(named, [CLIENTS.replace("client_port", "nodes")]);
     let and_more = check(|desired| {
         desired.peer_port = 1;
         desired.version.patch += 1;
