@@ -96,8 +96,7 @@ pub enum Identity {
         /// The private key; without a leading `~`.
         path: PathBuf,
         passphrase: Option<Secret>,
-        /// SSH certificates, of which the first one for this key is used. The last resort is
-        /// `<path>-cert.pub`.
+        /// SSH certificates. Those for this key are offered, and then `<path>-cert.pub`.
         certificate_files: Vec<PathBuf>,
     },
     /// A private key by value.

@@ -17,4 +17,4 @@ pub(crate) use endpoint::{request_timeout, with_current_endpoint};
 pub(crate) use error::{error_text, failed as etcd_failed, is_denied, is_lease_taken, tls_fault};
 pub(crate) use tls::{authenticates_as_root, common_name};
 pub(crate) use token::has_token_key;
-pub(crate) use transport::get;
+pub(crate) use transport::{get, presents_own_name};

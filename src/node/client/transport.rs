@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use hyper_util::{client::legacy::connect::HttpConnector, rt::TokioIo};
 use reqwest::header::HeaderMap;
-use rustls::pki_types::ServerName;
-use tokio::net::TcpStream;
+use rustls::{CertificateError, pki_types::ServerName};
+use tokio::{io::AsyncWriteExt as _, net::TcpStream};
 use tokio_rustls::{TlsConnector, client::TlsStream};
 use tonic::transport::{Channel, Endpoint, Uri};
 use tower::{BoxError, ServiceExt as _};
@@ -53,6 +53,30 @@ async fn handshake(
     let stream = tcp.oneshot(uri).await?.into_inner();
     let name = name.map_or_else(|| host.try_into(), Ok)?;
     Ok(TokioIo::new(connector.connect(name, stream).await?))
+}
+
+/// Whether the server behind `stream` has a certificate for `host`. `None` if the handshake fails
+/// for another reason, such as the roots of an unfinished CA rotation.
+pub(crate) async fn presents_own_name(
+    root: &Root,
+    query: &EtcdQuery,
+    host: &str,
+    stream: TcpStream,
+) -> Option<bool> {
+    let connector = TlsConnector::from(Arc::new(tls::config(root, query).ok()??));
+    match connector.connect(host.to_owned().try_into().ok()?, stream).await {
+        Ok(mut session) => {
+            // Without this, the member logs an unexpected end of the connection.
+            let _ = session.shutdown().await;
+            Some(true)
+        }
+        Err(error) => match error.get_ref()?.downcast_ref()? {
+            rustls::Error::InvalidCertificate(
+                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
+            ) => Some(false),
+            _ => None,
+        },
+    }
 }
 
 /// Sends an HTTP GET request to the member, and returns the body of the response.

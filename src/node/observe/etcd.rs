@@ -8,11 +8,10 @@ use formats::etcd::{
     etcd_request::Minor,
     health::{MemberHealth, Probe},
 };
-use futures::future::OptionFuture;
 
 use super::{
     alarms::{has_alarm, status_and_alarms},
-    disk, links, unresponsive,
+    disk, unresponsive,
 };
 use crate::{
     client::{
@@ -45,9 +44,7 @@ pub(crate) fn health(fact: &EtcdFact) -> MemberHealth {
 /// second, longer probe.
 pub(crate) async fn fact(root: &Root, query: &EtcdQuery) -> EtcdFact {
     let query = &with_current_endpoint(root, query).await;
-    let links = OptionFuture::from(query.links.then(|| Box::pin(links::fact(root, query))));
-    let (mut fact, links) = tokio::join!(Box::pin(probe_with_retry(root, query)), links);
-    fact.links = links.flatten();
+    let mut fact = Box::pin(probe_with_retry(root, query)).await;
     if query.disk && fact.reachable {
         fact.disk_ms = Box::pin(disk::recent_fsync_ms(root, query)).await;
     }

@@ -8,8 +8,8 @@ mod disk;
 mod etcd;
 mod file;
 mod firewall;
+mod handshake;
 mod host;
-mod links;
 mod listener;
 mod owner;
 mod peer_port;
@@ -96,13 +96,10 @@ pub(crate) async fn observe(
         move || firewall::fact(&root, &address)
     });
     let dials = dial::all(root, &request.dials);
-    let names = async {
-        let (resolved, unresolved) = resolve::all(root, &request.names).await;
-        let name_answers = resolve::answers(root, &request.name_probes, &resolved).await;
-        ObserveResponse { resolved, unresolved, name_answers, ..ObserveResponse::default() }
-    };
-    let (etcd, cas, issuers, host, units, local, dials, names) =
-        tokio::join!(members, cas, issuers, host, units, local, dials, names);
+    let names = resolve::all(root, &request.names);
+    let handshakes = handshake::all(root, &request.handshakes);
+    let (etcd, cas, issuers, host, units, local, dials, names, handshakes) =
+        tokio::join!(members, cas, issuers, host, units, local, dials, names, handshakes);
     let mut response = local.map_err(|error| panicked(&error))??;
     // The error of the last renewal dry run may be fixed by now, so retry it. Only a refresh, which
     // asks for issuers, waits for this, and only if the CA is reachable.
@@ -121,9 +118,8 @@ pub(crate) async fn observe(
     response.cut_off = dials.cut_off;
     response.accepted = dials.accepted;
     response.refused = dials.refused;
-    response.resolved = names.resolved;
-    response.unresolved = names.unresolved;
-    response.name_answers = names.name_answers;
+    (response.resolved, response.unresolved) = names;
+    response.handshakes = handshakes;
     response.cas = cas.into_iter().collect::<Result<_, _>>()?;
     response.issuers = issuers;
     for query in &request.peer_ports {

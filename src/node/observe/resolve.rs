@@ -1,21 +1,15 @@
 //! How this host resolves the names of other members.
 
 use std::{
-    collections::{BTreeSet, HashMap},
+    collections::BTreeSet,
     net::{IpAddr, SocketAddr},
     time::Duration,
 };
 
-use formats::endpoint::Endpoint;
 use futures::future::join_all;
 use tokio::task;
 
-use super::etcd;
-use crate::{
-    files::root::Root,
-    proto::{NameProbe, ResolvedName},
-    system::command,
-};
+use crate::{files::root::Root, proto::ResolvedName, system::command};
 
 /// Long enough for the resolver to give up on its first name server, which takes five seconds.
 const TIMEOUT: Duration = Duration::from_secs(8);
@@ -39,21 +33,6 @@ pub(super) async fn all(root: &Root, names: &[String]) -> (Vec<ResolvedName>, Ve
         }
     }
     (resolved, unresolved)
-}
-
-/// The IDs of the members that answer at names which resolve to unexpected addresses, by URL.
-pub(super) async fn answers(
-    root: &Root,
-    probes: &[NameProbe],
-    resolved: &[ResolvedName],
-) -> HashMap<String, u64> {
-    let probes = probes.iter().map(|probe| async move {
-        let query = probe.member.as_ref()?;
-        let host = Endpoint::split(&query.endpoint)?.host;
-        resolved.iter().find(|one| one.name == host && !one.addresses.contains(&probe.address))?;
-        Some((query.endpoint.clone(), Box::pin(etcd::fact(root, query)).await.member_id))
-    });
-    join_all(probes).await.into_iter().flatten().collect()
 }
 
 /// The addresses behind "host:port". `None` if the host is a name that cannot be resolved.

@@ -317,7 +317,6 @@ impl World {
                 .revision,
             database_size_bytes: self.file_bytes(key),
             database_size_in_use_bytes: self.used_bytes(),
-            links: query.links.then(|| self.links(key)),
             ..EtcdFact::default()
         };
         if let Some(revision) = query.hash_revision.filter(|_| fact.linearizable) {

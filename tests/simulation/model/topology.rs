@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use formats::{endpoint::Endpoint, name::NodeKey};
-use host::proto::{Links, ObserveRequest, ObserveResponse, ResolvedName};
+use formats::name::NodeKey;
+use host::proto::{ObserveRequest, ObserveResponse, ResolvedName};
 
 use super::{names, world::World};
 
@@ -50,21 +50,13 @@ impl World {
         hub.map(reached).unwrap_or_default()
     }
 
-    /// The running members with which that of `key` is connected.
-    pub(crate) fn links(&self, key: &NodeKey) -> Links {
-        let peers = self.hosts.keys().filter(|other| *other != key && self.is_linked(key, other));
-        Links {
-            active_peers: peers.filter_map(|other| Some(self.process(other)?.member_id)).collect(),
-        }
-    }
-
     pub(crate) fn lose_zone(&mut self, zone: &str) {
         for (key, _) in self.topology.zones.clone().iter().filter(|(_, own)| *own == zone) {
             self.power_off(key);
         }
     }
 
-    /// Adds where the requested names lead.
+    /// Adds where the requested names and URLs lead.
     pub(crate) fn look_up_names(
         &self,
         from: &NodeKey,
@@ -76,14 +68,25 @@ impl World {
             addresses: vec![self.resolve(name)],
         };
         response.resolved = request.names.iter().map(look_up).collect();
-        for probe in &request.name_probes {
-            let query = probe.member.as_ref().expect("a query");
-            if self.resolve(Endpoint::split(&query.endpoint).expect("a URL").host) != probe.address
-            {
-                response
-                    .name_answers
-                    .insert(query.endpoint.clone(), self.query_etcd(from, query).member_id);
-            }
+        for query in &request.handshakes {
+            let url = self.resolve(&query.endpoint);
+            let answers = |key: &NodeKey| {
+                let Some(process) = self.process(key) else { return false };
+                let has = |options: [&str; 2], url: &str| {
+                    options
+                        .iter()
+                        .filter_map(|name| process.options.get(*name))
+                        .any(|urls| urls.contains(url))
+                };
+                has(["listen-peer-urls", "listen-client-urls"], &url)
+                    && has(
+                        ["initial-advertise-peer-urls", "advertise-client-urls"],
+                        &query.endpoint,
+                    )
+                    && self.is_linked(from, key)
+                    && !self.is_blocked(key, &url)
+            };
+            response.handshakes.insert(query.endpoint.clone(), self.hosts.keys().any(answers));
         }
     }
 }

@@ -21,14 +21,8 @@ impl Sent for proto::ObserveRequest {
         self.peer_ports.make_printable();
         self.listen_on.make_printable();
         self.progress_of.make_printable();
-        self.name_probes.make_printable();
+        self.handshakes.make_printable();
         self.peer_errors.make_printable();
-    }
-}
-impl Sent for proto::NameProbe {
-    fn make_printable(&mut self) {
-        self.member.make_printable();
-        self.address.make_printable();
     }
 }
 impl Sent for proto::ListenerQuery {
@@ -236,18 +230,13 @@ impl Sent for proto::ObserveResponse {
         self.progress.make_printable();
         self.installation.make_printable();
         self.resolved.make_printable();
-        self.name_answers.make_printable();
+        self.handshakes.make_printable();
     }
 }
 impl Sent for proto::ResolvedName {
     fn make_printable(&mut self) {
         self.name.make_printable();
         self.addresses.make_printable();
-    }
-}
-impl Sent for proto::Links {
-    fn make_printable(&mut self) {
-        self.active_peers.make_printable();
     }
 }
 impl Sent for proto::ProgressFact {
@@ -387,7 +376,6 @@ impl Sent for proto::EtcdFact {
         self.presented_name.make_printable();
         self.has_authentication.make_printable();
         self.position.make_printable();
-        self.links.make_printable();
     }
 }
 impl Sent for proto::EtcdMember {

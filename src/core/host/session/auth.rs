@@ -91,7 +91,7 @@ struct Login<'a> {
 struct LoadedKey {
     name: String,
     key: Arc<PrivateKey>,
-    certificate: Option<Certificate>,
+    certificates: Vec<Certificate>,
     /// Why certificate files were not used. The bare key may be enough.
     skipped: Vec<String>,
 }
@@ -113,10 +113,10 @@ impl Login<'_> {
             }
         }
         for key in &loaded {
-            if let Some(certificate) = &key.certificate
-                && self.try_certificate(key, certificate).await
-            {
-                return true;
+            for certificate in &key.certificates {
+                if self.try_certificate(key, certificate).await {
+                    return true;
+                }
             }
         }
         for key in &loaded {
@@ -399,7 +399,8 @@ fn load_file(
     let beside = Some(with_suffix(path, "-cert.pub")).filter(|file| file.exists());
     for file in certificate_files.iter().chain(&beside) {
         match load_certificate(file, &loaded.key) {
-            Ok(certificate) => return Ok(LoadedKey { certificate: Some(certificate), ..loaded }),
+            Ok(certificate) if loaded.certificates.contains(&certificate) => {}
+            Ok(certificate) => loaded.certificates.push(certificate),
             Err(why) => loaded.skipped.push(format!("certificate {}: {why}", file.display())),
         }
     }
@@ -442,8 +443,9 @@ fn parse(
         name: name.to_owned(),
         key: Arc::new(key),
         skipped: Vec::new(),
-        certificate: certificate
-            .transpose()
+        certificates: certificate
+            .into_iter()
+            .collect::<Result<_, _>>()
             .map_err(|_| unusable("its certificate cannot be read", None))?,
     })
 }

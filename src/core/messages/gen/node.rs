@@ -74,21 +74,13 @@ pub struct ObserveRequest {
     /// cluster that it is backing up. If set, the response has only `progress`.
     #[prost(string, tag = "48")]
     pub progress_of: ::prost::alloc::string::String,
+    /// URLs of other members, at which to start a TLS session. Only `endpoint` and the three paths are
+    /// used.
     #[prost(message, repeated, tag = "49")]
-    pub name_probes: ::prost::alloc::vec::Vec<NameProbe>,
+    pub handshakes: ::prost::alloc::vec::Vec<EtcdQuery>,
     /// Units of running members, whose recent errors about their peers are read from the journal.
     #[prost(string, repeated, tag = "50")]
     pub peer_errors: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-}
-/// Who answers at the URL of another member. It is queried only if its name resolves, and not to
-/// `address`: that is either NAT or a wrong record.
-#[allow(clippy::all)]
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct NameProbe {
-    #[prost(message, optional, tag = "1")]
-    pub member: ::core::option::Option<EtcdQuery>,
-    #[prost(string, tag = "2")]
-    pub address: ::prost::alloc::string::String,
 }
 /// The listen addresses of a member.
 #[allow(clippy::all)]
@@ -172,9 +164,6 @@ pub struct EtcdQuery {
     /// Also hash the keys at this revision, or at the current one for 0.
     #[prost(int64, optional, tag = "13")]
     pub hash_revision: ::core::option::Option<i64>,
-    /// Also read from the member's metrics with which peers it is connected.
-    #[prost(bool, tag = "14")]
-    pub links: bool,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1109,9 +1098,10 @@ pub struct ObserveResponse {
     /// The other requested names.
     #[prost(message, repeated, tag = "194")]
     pub resolved: ::prost::alloc::vec::Vec<ResolvedName>,
-    /// The ID of the member that answered each of the `name_probes` that was made, by URL; 0 if none.
-    #[prost(map = "string, uint64", tag = "195")]
-    pub name_answers: ::std::collections::HashMap<::prost::alloc::string::String, u64>,
+    /// By URL, whether each of the `handshakes` has reached a member with a certificate for that URL.
+    /// Those without a clear result are omitted.
+    #[prost(map = "string, bool", tag = "195")]
+    pub handshakes: ::std::collections::HashMap<::prost::alloc::string::String, bool>,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1120,13 +1110,6 @@ pub struct ResolvedName {
     pub name: ::prost::alloc::string::String,
     #[prost(string, repeated, tag = "2")]
     pub addresses: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-}
-#[allow(clippy::all)]
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Links {
-    /// The IDs of the members with which a member has a working connection.
-    #[prost(uint64, repeated, tag = "1")]
-    pub active_peers: ::prost::alloc::vec::Vec<u64>,
 }
 /// In revisions for a replay, and otherwise in bytes.
 #[allow(clippy::all)]
@@ -1657,9 +1640,6 @@ pub struct EtcdFact {
     /// Set for a voter with quorum.
     #[prost(message, optional, tag = "53")]
     pub position: ::core::option::Option<LogPosition>,
-    /// Set if it was requested, and the member has served its metrics.
-    #[prost(message, optional, tag = "54")]
-    pub links: ::core::option::Option<Links>,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -130,6 +130,14 @@ impl Nodes {
         self.entries == other.entries && self.is_unknown == other.is_unknown
     }
 
+    /// Whether both mean the same, except perhaps for their zones.
+    pub fn differs_only_in_zones(&self, other: &Self) -> bool {
+        let unplaced = |node: &NodeConfig| NodeConfig { zone: None, ..node.clone() };
+        self.is_unknown == other.is_unknown
+            && self.keys().eq(other.keys())
+            && self.values().map(unplaced).eq(other.values().map(unplaced))
+    }
+
     /// The value to plan: the prior one if this one means the same, so that form alone is never a
     /// change.
     #[must_use]

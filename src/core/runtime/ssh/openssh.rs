@@ -289,12 +289,14 @@ fn known_hosts_files(output: &str) -> Vec<PathBuf> {
 }
 
 /// `ssh -G` joins paths with spaces and does not quote them, so a new path starts only at `/` or
-/// `~`.
+/// `~`, or at a word that names a file.
 fn split_paths(text: &str) -> Vec<PathBuf> {
     let mut paths: Vec<String> = Vec::new();
     for word in text.split(' ') {
         match paths.last_mut() {
-            Some(last) if !word.starts_with(['/', '~']) => last.extend([" ", word]),
+            Some(last) if !word.starts_with(['/', '~']) && !Path::new(word).is_file() => {
+                last.extend([" ", word]);
+            }
             _ => paths.push(word.to_owned()),
         }
     }

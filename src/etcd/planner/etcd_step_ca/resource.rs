@@ -33,6 +33,7 @@ use crate::{
     },
     pki::issuer::root_path,
     release::version,
+    zones::Zones,
 };
 
 impl OnHosts for Desired {
@@ -92,6 +93,7 @@ impl OnHosts for Desired {
     fn settings(&self) -> Self {
         Self {
             id: String::new(),
+            zones: Zones::default(),
             record: String::new(),
             root_fingerprint: None,
             root: None,

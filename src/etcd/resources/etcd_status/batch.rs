@@ -36,7 +36,7 @@ pub(super) fn merge(parts: &[Part]) -> ObserveRequest {
         listeners,
         names,
         firewall_address,
-        name_probes,
+        handshakes,
         peer_errors,
         ..
     } in parts.iter().map(|part| part.request.clone())
@@ -66,7 +66,7 @@ pub(super) fn merge(parts: &[Part]) -> ObserveRequest {
         extend_unique(&mut merged.reasons, reasons);
         extend_unique(&mut merged.listeners, listeners);
         extend_unique(&mut merged.names, names);
-        extend_unique(&mut merged.name_probes, name_probes);
+        extend_unique(&mut merged.handshakes, handshakes);
         extend_unique(&mut merged.peer_errors, peer_errors);
     }
     merged

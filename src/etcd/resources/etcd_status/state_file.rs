@@ -170,7 +170,7 @@ mod tests {
             ["etcd_cluster", "etcd_step_ca", "etcd_backup_schedule", "etcd_client_certificate"];
         assert_eq!(
             types.map(digest),
-            ["024fe2c7ba21057c", "29793b687e3fb58b", "0a5e7623345cdbff", "79bff6cf713f18b2"]
+            ["114ffbcd0b585aa7", "29793b687e3fb58b", "0a5e7623345cdbff", "79bff6cf713f18b2"]
         );
     }
 }

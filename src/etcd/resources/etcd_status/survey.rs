@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use formats::etcd::member::STEP_CALL;
+use formats::{endpoint::Endpoint, etcd::member::STEP_CALL};
 use futures::future::join_all;
 use host::{
     SshTarget,
@@ -339,7 +339,9 @@ async fn observe(
                 Ok(target) => {
                     let mut request = facts::with_records(resource.request(&key, depth));
                     request.dials.retain(|dial| !dial.rsplit_once(':').is_some_and(is_dead));
-                    request.name_probes.retain(|probe| !dead.contains(probe.address.as_str()));
+                    request.handshakes.retain(|query| {
+                        !Endpoint::split(&query.endpoint).is_some_and(|url| dead.contains(url.host))
+                    });
                     // A report answers each resource's request on its own.
                     let batch = target.profile.is_read_only.then_some(index);
                     parts.entry((target, batch)).or_default().push(Part {

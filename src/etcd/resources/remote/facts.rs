@@ -66,7 +66,7 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
         ca_firewalls: Transient::Unknown,
         unresolved: response.unresolved,
         resolved: response.resolved.into_iter().map(resolved_name).collect(),
-        name_answers: Transient::Observed(response.name_answers.into_iter().collect()),
+        handshakes: Transient::Observed(response.handshakes.into_iter().collect()),
         loopback_names: Transient::Observed(host.loopback_names.into_iter().collect()),
         deleted: deleted.collect(),
         files: response.files.into_iter().filter_map(file).collect(),
@@ -343,9 +343,6 @@ pub(crate) fn etcd(fact: proto::EtcdFact) -> EtcdFact {
             .collect(),
         database_size_bytes: u64::try_from(fact.database_size_bytes).unwrap_or_default(),
         database_used_bytes: u64::try_from(fact.database_size_in_use_bytes).unwrap_or_default(),
-        active_peers: Transient::from_option(
-            fact.links.map(|links| links.active_peers.into_iter().collect()),
-        ),
         disk_ms: Transient::from_option(fact.disk_ms),
         // etcd's first revision is 1.
         revision: Transient::from_option(Some(fact.revision).filter(|revision| *revision > 0)),

@@ -40,12 +40,13 @@ fn first_key(target: &SshTarget) -> String {
 fn node_overrides_block_and_block_overrides_openssh_config() {
     let config =
         b"Host db\n HostName %h.example\n User ops\n Port 2200\n IdentityFile /keys/%r@%h\n \
-                   UserKnownHostsFile \"/my hosts\" / /dev/null\n GlobalKnownHostsFile none\n \
+                   UserKnownHostsFile \"/my hosts\" Cargo.toml / /dev/null\n \
+                   GlobalKnownHostsFile none\n \
                    HostKeyAlias shop\n";
     let found = target(config, &Connection::default(), &node("db")).expect("a target");
     assert_eq!((&*found.host, found.user(), found.port), ("db.example", "ops", 2200));
     assert_eq!(first_key(&found), "/keys/ops@db.example");
-    let files = ["/my hosts", "/dev/null"].map(|file| KnownHosts::File(file.into()));
+    let files = ["/my hosts", "Cargo.toml", "/dev/null"].map(|file| KnownHosts::File(file.into()));
     assert_eq!(found.profile.known_hosts, files);
     assert_eq!(found.profile.host_key_alias.as_deref(), Some("shop"));
 

@@ -14,7 +14,7 @@ pub struct Former {
     pub key: NodeKey,
     /// The host that the member ran on.
     pub host: String,
-    /// The addresses that it listened on; empty if they are unknown.
+    /// The known addresses of its host; empty if they are unknown.
     pub addresses: BTreeSet<IpAddr>,
     /// The peer URL, which identifies the member in the member list.
     pub peer_url: String,

@@ -18,9 +18,12 @@ pub(crate) fn former_members(before: &Desired, desired: &Desired) -> Vec<Former>
     leaving
         .map(|key| {
             let node = &before.nodes[&key];
+            // Behind NAT, a record has the public address, which may be that of SSH.
+            let is_vacated = desired.nodes.values().all(|other| other.host != node.host);
+            let public = node.host.parse().ok().filter(|_| is_vacated);
             Former {
                 host: node.host.clone(),
-                addresses: node.addresses(),
+                addresses: node.addresses().into_iter().chain(public).collect(),
                 peer_url: before.peer_url(node),
                 client_url: before.client_url(node),
                 is_live: false,

@@ -74,7 +74,7 @@ impl Config {
         let trigger = |config: &Self| config.restore.member(|restore| &restore.trigger);
         let gone = self.restore.member(|restore| &restore.gone_nodes).to_vec();
         let may_be_recreated = prior.common.nodes.keys().all(|key| gone.contains(key))
-            && self.common.nodes != prior.common.nodes;
+            && !self.common.nodes.differs_only_in_zones(&prior.common.nodes);
         // The machines may turn out to be empty, and a new block then restores them.
         let may_be_wiped = self.common.nodes.is_unknown
             && !self.restore.is_null()

@@ -1,7 +1,5 @@
 //! What a member reports about itself and its cluster.
 
-use std::collections::BTreeSet;
-
 use formats::etcd::{
     alarm::Alarm,
     divergence::Position,
@@ -41,9 +39,6 @@ pub struct EtcdFact {
     /// An upper bound on nearly all of its recent WAL fsync durations, if measured.
     #[serde(skip)]
     pub disk_ms: Transient<u32>,
-    /// The IDs of the members with which it has a working connection, if it was asked.
-    #[serde(skip)]
-    pub active_peers: Transient<BTreeSet<u64>>,
     /// Revision of its key-value store.
     #[serde(skip)]
     pub revision: Transient<i64>,

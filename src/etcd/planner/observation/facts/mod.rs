@@ -136,10 +136,9 @@ pub struct HostFacts {
     /// The addresses to which the other advertised names resolve on this host.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub resolved: BTreeMap<String, BTreeSet<IpAddr>>,
-    /// For URLs whose names resolve to unexpected addresses, the ID of the member that answers
-    /// there; 0 if none does.
+    /// By URL, whether this host reaches a member that has a certificate for it.
     #[serde(skip)]
-    pub name_answers: Transient<BTreeMap<String, u64>>,
+    pub handshakes: Transient<BTreeMap<String, bool>>,
     /// File systems, by a path on them. Not stored, because free space changes constantly.
     #[serde(skip)]
     pub space: Transient<BTreeMap<String, SpaceFact>>,
@@ -187,6 +186,11 @@ impl HostFacts {
     /// The result for an `address:port`, if this host has dialled it.
     pub(crate) fn dial(&self, port: &str) -> Option<&Dial> {
         self.dials.observed()?.get(port)
+    }
+
+    /// Whether this host has tried a member's URL, and has not reached that member.
+    pub(crate) fn misses(&self, url: &str) -> bool {
+        self.handshakes.observed().and_then(|results| results.get(url)) == Some(&false)
     }
 
     /// The file system of a path, if it was observed.

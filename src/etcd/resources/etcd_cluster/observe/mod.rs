@@ -6,8 +6,8 @@ use std::{net::SocketAddr, time::Duration};
 
 use futures::future::join_all;
 use host::proto::{
-    CertificateQuery, EtcdQuery, FileQuery, ListenerQuery, NameProbe, ObserveRequest,
-    ReadRbacRequest, RecordedCalls,
+    CertificateQuery, EtcdQuery, FileQuery, ListenerQuery, ObserveRequest, ReadRbacRequest,
+    RecordedCalls,
 };
 pub(super) use old_members::{add_old_members, old_member};
 pub(crate) use old_members::{old_member_requests, store_old_members};
@@ -488,23 +488,13 @@ pub(crate) fn with_network(
     desired: &Desired,
     key: &NodeKey,
 ) -> ObserveRequest {
-    request.etcd[0].links = desired.nodes.len() > 2;
     for (_, node) in desired.nodes.iter().filter(|(other, _)| *other != key) {
-        let peer = EtcdQuery {
-            endpoint: desired.peer_url(node),
-            is_peer_url: true,
-            ..as_peer(desired, key)
-        };
-        let client = remote_member(desired, key, desired.client_url(node));
-        let probes = [
-            (Some(&node.advertise), peer, node.address),
-            (node.client_advertise.as_ref(), client, node.address_for_clients()),
-        ];
-        for (name, query, address) in probes {
-            if name.is_some_and(|name| request.names.contains(name)) {
-                let member = Some(EtcdQuery { timeout_ms: 3000, lazy_alarms: true, ..query });
-                request.name_probes.push(NameProbe { member, address: address.to_string() });
-            }
+        request
+            .handshakes
+            .push(EtcdQuery { endpoint: desired.peer_url(node), ..as_peer(desired, key) });
+        if node.client_advertise.as_ref().is_some_and(|name| request.names.contains(name)) {
+            let query = remote_member(desired, key, desired.client_url(node));
+            request.handshakes.push(EtcdQuery { server_name: String::new(), ..query });
         }
     }
     request

@@ -4,7 +4,10 @@
 //! host, and the names of the others to the hosts that they still run on. So such nodes move one in
 //! each apply, and the record changes first.
 
+use std::net::IpAddr;
+
 use model::Diagnostics;
+use planning::text::sentence;
 
 use crate::{
     config::node::{NODES, NodeConfig},
@@ -27,8 +30,6 @@ struct Move {
     key: NodeKey,
     /// The ports that are advertised under those names.
     ports: Vec<Port>,
-    /// The ID of its member, if the refresh has found that healthy.
-    healthy_id: Option<u64>,
 }
 
 fn kept(view: &View) -> Vec<Move> {
@@ -41,9 +42,7 @@ fn kept(view: &View) -> Vec<Move> {
         let (was, now) = (&before.nodes[&key], &desired.nodes[&key]);
         let ports: Vec<Port> =
             Port::ALL.into_iter().filter(|port| port.name(was) == port.name(now)).collect();
-        let member = view.known.member(&key).filter(|_| view.known.is_healthy(&key));
-        let healthy_id = member.map(|etcd| etcd.member_id);
-        (!ports.is_empty()).then_some(Move { key, ports, healthy_id })
+        (!ports.is_empty()).then_some(Move { key, ports })
     };
     moves(before, desired).into_iter().filter_map(of_node).collect()
 }
@@ -51,49 +50,73 @@ fn kept(view: &View) -> Vec<Move> {
 impl Move {
     /// Its records that still lead to the former host.
     fn stale_records(&self, state: &ClusterState<'_>) -> Vec<String> {
-        let records = names::wrong(state).into_iter();
-        let records = records.filter(|name| *name.node == self.key && name.leads_to_former_host());
-        records.map(|name| name.describe(state.desired)).collect()
+        let wrong = names::wrong(state).into_iter();
+        let wrong = wrong.filter(|name| *name.node == self.key && name.leads_to_former_host());
+        wrong.map(|name| name.describe(state.desired)).collect()
+    }
+
+    /// Whether another host has just reached its former member, at the former client URL.
+    fn former_member_answers(&self, state: &ClusterState<'_>) -> bool {
+        let urls = state.desired.change.former.iter().filter(|former| former.key == self.key);
+        let own = state.member(&self.key).map(|etcd| etcd.member_id);
+        urls.map(|former| &former.peer_url).any(|url| {
+            let mut listed = state.members().into_iter().flatten();
+            listed.any(|member| {
+                member.peer_urls.contains(url)
+                    && Some(member.id) != own
+                    && state.hosts().any(|host| host.healthy_remote_voters.contains(&member.id))
+            })
+        })
     }
 
     fn hint(&self, desired: &Desired) -> String {
-        let node = &desired.nodes[&self.key];
-        let mut records: Vec<String> = self
-            .ports
-            .iter()
-            .map(|port| format!("{} at {}", port.name(node), port.address(node)))
-            .collect();
-        records.dedup();
-        format!(
-            "Point {}, and change only the records of node \"{}\". Apply once the hosts have \
-             stopped caching the old answer.",
-            records.join(" and "),
-            self.key
-        )
+        let (key, node) = (&self.key, &desired.nodes[&self.key]);
+        let instruction = |port: &Port| match port.name(node) {
+            address if address.parse::<IpAddr>().is_ok() => {
+                format!("move {address} to the new host")
+            }
+            name => format!(
+                "point {name} at {} (behind NAT, at its public address)",
+                port.address(node)
+            ),
+        };
+        let mut instructions: Vec<String> = self.ports.iter().map(instruction).collect();
+        instructions.dedup();
+        sentence(&format!(
+            "{}. Change only the records of node \"{key}\", and apply once the hosts have stopped \
+             caching the old answer",
+            instructions.join(", and ")
+        ))
+    }
+
+    fn summary(&self) -> String {
+        format!("The name of node \"{}\" still leads to its former host", self.key)
     }
 }
 
 /// A stale record is only a warning, because the same apply may still change it.
 pub(crate) fn check_plan(view: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let (desired, kept) = (&view.desired, kept(view));
-    let moving = view.before.as_ref().map_or(0, |before| moves(before, desired).len());
-    if moving > 1 && kept.iter().any(|one| one.healthy_id.is_some()) {
+    let moving = view.before.as_ref().map(|before| moves(before, desired)).unwrap_or_default();
+    if moving.len() > 1 && kept.iter().any(|one| view.known.is_healthy(&one.key)) {
         // No member can be added while a dead one is listed.
-        let first = kept.iter().min_by_key(|one| one.healthy_id.is_some()).expect("a move");
+        let first = moving.iter().find(|key| !view.known.is_healthy(key)).unwrap_or(&kept[0].key);
+        let records = kept.iter().find(|one| one.key == *first).map(|one| one.hint(desired));
+        let hint = format!(
+            "Change only the host of node \"{first}\" for now. {}",
+            records.unwrap_or_default()
+        );
         diagnostics
             .error(
                 NODES,
                 "Nodes that keep their names move one in each apply",
                 format!(
-                    "{moving} nodes would move. While one joins, its name must lead to its new \
-                     host, and the names of the others to their current hosts. Nothing was changed."
+                    "{} nodes would move. While one joins, its name must lead to its new host, \
+                     and the names of the others to their current hosts. Nothing was changed.",
+                    moving.len()
                 ),
             )
-            .hint(format!(
-                "Change only the host of node \"{}\" for now. {}",
-                first.key,
-                first.hint(desired)
-            ));
+            .hint(hint.trim_end());
         return;
     }
     for one in kept {
@@ -101,16 +124,18 @@ pub(crate) fn check_plan(view: &View, state: &ClusterState<'_>, diagnostics: &mu
         if records.is_empty() {
             continue;
         }
-        let stops = if one.healthy_id.is_some() {
-            "before it removes the member"
+        let effect = if view.known.is_healthy(&one.key) {
+            "the apply stops before it removes the member"
+        } else if one.ports.contains(&Port::Peer) {
+            "the new member cannot join"
         } else {
-            "after it has removed the member"
+            "clients cannot reach the new member"
         };
         diagnostics
             .warning(
                 NodeConfig::path(one.key.as_str(), NodeConfig::HOST),
-                format!("The name of node \"{}\" still leads to its former host", one.key),
-                format!("{}. Unless that changes, the apply stops {stops}.", records.join("; ")),
+                one.summary(),
+                format!("{}. Unless that changes, {effect}.", records.join("; ")),
             )
             .hint(one.hint(desired));
     }
@@ -120,10 +145,8 @@ pub(crate) fn check_plan(view: &View, state: &ClusterState<'_>, diagnostics: &mu
 pub(crate) fn refuse(view: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = &view.desired;
     for one in kept(view) {
-        let Some(id) = one.healthy_id else { continue };
         let node = &desired.nodes[&one.key];
-        // The other hosts have just queried the member at its former client URL.
-        let answers = state.hosts().any(|host| host.healthy_remote_voters.contains(&id));
+        let answers = one.former_member_answers(state);
         let keeps_client_name = one.ports.contains(&Port::Client);
         let mut records = one.stale_records(state);
         if answers && keeps_client_name && records.is_empty() {
@@ -131,9 +154,10 @@ pub(crate) fn refuse(view: &View, state: &ClusterState<'_>, diagnostics: &mut Di
             records
                 .push(format!("The former member still answers at {}", desired.client_url(node)));
         }
-        // If only the client name has changed hands, that query has not reached the member.
+        // If only the client name leads to the new host, no query reaches the former member.
         let is_hidden = keeps_client_name
             && node.client_advertise.is_some()
+            && view.known.is_healthy(&one.key)
             && !names::wrong(state)
                 .iter()
                 .any(|name| *name.node == one.key && name.port == Port::Client);
@@ -141,7 +165,7 @@ pub(crate) fn refuse(view: &View, state: &ClusterState<'_>, diagnostics: &mut Di
             diagnostics
                 .error(
                     NodeConfig::path(one.key.as_str(), NodeConfig::HOST),
-                    format!("The name of node \"{}\" still leads to its former host", one.key),
+                    one.summary(),
                     format!(
                         "{}. Its member is healthy, and its replacement would be unreachable. \
                          Nothing was changed.",

@@ -13,8 +13,7 @@ use crate::{
         },
         spec::config::Config,
     },
-    lifecycle::machine_change::MachineChange,
-    lifecycle::on_hosts::OnHostsExt as _,
+    lifecycle::{machine_change::MachineChange, on_hosts::OnHostsExt as _},
     name::NodeKey,
 };
 
@@ -71,7 +70,7 @@ pub(crate) fn check(before: &Desired, desired: &Desired, diagnostics: &mut Diagn
             .hint(
                 "Replace one member per apply. Alternatively, if the old machines keep running \
                  until a later apply, set machine in these nodes to the IDs of the new machines. \
-                 The members then move one at a time.",
+                 The members then move one at a time, unless they keep their advertised names.",
             );
     }
     let only_moved = moved(before, desired, &moves);

@@ -26,16 +26,15 @@ impl<'a> Failures<'a> {
     pub(crate) fn of(state: &ClusterState<'a>) -> Self {
         let voters = state.voters();
         let nodes: Vec<&NodeKey> = state.nodes().filter(|key| voters.serves(key)).collect();
-        let is_inactive = |from, to| {
-            let peers = state.member(from).and_then(|etcd| etcd.active_peers.observed());
-            peers.zip(state.member(to)).is_some_and(|(peers, to)| !peers.contains(&to.member_id))
+        let misses = |from, to: &NodeKey| {
+            let url = state.desired.peer_url(&state.desired.nodes[to]);
+            state.host(from).is_some_and(|host| host.misses(&url))
         };
         let mut broken = Vec::new();
         for (index, one) in nodes.iter().copied().enumerate() {
             // A connection in either direction carries the messages of both.
-            let apart = nodes[index + 1..]
-                .iter()
-                .filter(|other| is_inactive(one, other) && is_inactive(other, one));
+            let apart =
+                nodes[index + 1..].iter().filter(|other| misses(one, other) && misses(other, one));
             broken.extend(apart.map(|other| [one, *other]));
         }
         Self { quorum: Quorum::of(voters.total()), nodes, others: voters.healthy_others(), broken }
@@ -105,12 +104,12 @@ pub(crate) fn broken_links(state: &ClusterState<'_>) -> Option<Problem> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_cluster::fixture::{desired, etcd_mut, id, key, observed, stop, warned};
+    use crate::etcd_cluster::fixture::{desired, host_mut, key, observed, stop, warned};
 
     #[test]
     fn fault_tolerance_counts_the_links() {
-        // Each pair is a member, and a peer that it reports as inactive.
-        for (members, stopped, inactive, tolerance) in [
+        // Each pair is a member, and a peer that its host cannot reach.
+        for (members, stopped, missed, tolerance) in [
             (3, None, &[][..], 1),
             (3, None, &[("2", "3")], 1),
             (3, None, &[("2", "3"), ("3", "2")], 0),
@@ -121,23 +120,19 @@ mod tests {
         ] {
             let desired = desired(members);
             let mut facts = observed(&desired);
-            for node in desired.nodes.keys() {
-                let peers = desired
-                    .nodes
-                    .keys()
-                    .filter(|peer| !inactive.contains(&(node.as_str(), peer.as_str())));
-                *etcd_mut(&mut facts, node.as_str()).active_peers.to_mut() =
-                    peers.map(id).collect();
+            for (from, to) in missed {
+                let url = desired.peer_url(&desired.nodes[&key(to)]);
+                host_mut(&mut facts, from).handshakes.to_mut().insert(url, false);
             }
             if let Some(node) = stopped {
                 stop(&mut facts, node);
             }
             let failures = Failures::of(&ClusterState::new(&desired, &facts));
-            assert_eq!(failures.tolerance(), tolerance, "{members} {inactive:?}");
-            assert_eq!(failures.broken.contains(&[&key("2"), &key("3")]), inactive.len() > 1);
+            assert_eq!(failures.tolerance(), tolerance, "{members} {missed:?}");
+            assert_eq!(failures.broken.contains(&[&key("2"), &key("3")]), missed.len() > 1);
             assert_eq!(
                 warned(&desired, &facts).contains("no connection between"),
-                inactive.len() > 1
+                missed.len() > 1
             );
         }
     }

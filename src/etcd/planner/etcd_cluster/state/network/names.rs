@@ -11,7 +11,7 @@ use model::Diagnostic;
 
 use super::reachability::Port;
 use crate::{
-    config::{address, node::NODES},
+    config::node::NODES,
     etcd_cluster::{change::Desired, state::cluster::ClusterState},
     name::NodeKey,
     observation::facts::HostFacts,
@@ -137,11 +137,11 @@ fn target<'a>(
     }
     let url = match port {
         Port::Client => desired.client_url(node),
-        Port::Peer => address::https(name, desired.peer_port),
+        Port::Peer => desired.peer_url(node),
     };
-    let answer = *host.name_answers.observed()?.get(&url)?;
-    let own = state.member(key).filter(|_| state.is_healthy(key))?;
-    (answer != own.member_id).then_some(Target::Unanswered(*addresses.first()?))
+    let is_unanswered =
+        !addresses.contains(&port.address(node)) && state.is_healthy(key) && host.misses(&url);
+    is_unanswered.then_some(Target::Unanswered(*addresses.first()?))
 }
 
 /// The names in one sentence, with what to do.
@@ -202,7 +202,7 @@ mod tests {
     use super::*;
     use crate::{
         etcd_cluster::fixture::{
-            config, host_mut, id, key, lose, lose_data, observed, planned, read, warned,
+            config, host_mut, key, lose, lose_data, observed, planned, read, warned,
         },
         etcd_status::{Cluster, Health},
     };
@@ -237,20 +237,19 @@ mod tests {
         config.common.nodes.get_mut("3").expect("a node").advertise =
             Some("db3.example".to_owned());
         let desired = read(&config);
-        let problem = |address: &str, answer: u64| {
+        let problem = |address: &str, answer: bool| {
             let mut facts = observed(&desired);
             let host = host_mut(&mut facts, "1");
             host.resolved
                 .insert("db3.example".to_owned(), [address.parse().expect("an address")].into());
-            host.name_answers.to_mut().insert("https://db3.example:2380".to_owned(), answer);
+            host.handshakes.to_mut().insert("https://db3.example:2380".to_owned(), answer);
             assert_eq!(planned(&desired, &facts), "");
             problem(&ClusterState::new(&desired, &facts)).map(|problem| problem.sentence)
         };
-        let own = id(&key("3"));
-        assert_eq!(problem("203.0.113.3", own), None);
+        assert_eq!(problem("203.0.113.3", true), None);
         for (address, answer, what) in [
-            ("203.0.113.3", 0, "where its member does not answer"),
-            ("10.0.1.12", own, "the host of node 2"),
+            ("203.0.113.3", false, "where its member does not answer"),
+            ("10.0.1.12", true, "the host of node 2"),
         ] {
             let found = problem(address, answer).expect("a problem");
             let cause =

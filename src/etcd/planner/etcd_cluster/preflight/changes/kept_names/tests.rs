@@ -58,7 +58,7 @@ fn a_healthy_member_stays_until_its_record_has_changed() {
     expect![[r#"
         The name of node "3" still leads to its former host
         db3.example resolves to 10.0.1.13 (the former host of node 3) on 10.0.1.11, 10.0.1.12, but node 3 is at 10.0.1.23. Unless that changes, the apply stops before it removes the member.
-        Hint: Point db3.example at 10.0.1.23, and change only the records of node "3". Apply once the hosts have stopped caching the old answer."#]].assert_eq(&found(&stale, check_plan));
+        Hint: Point db3.example at 10.0.1.23 (behind NAT, at its public address). Change only the records of node "3", and apply once the hosts have stopped caching the old answer."#]].assert_eq(&found(&stale, check_plan));
     let steps = crate::etcd_cluster::forecast::forecast(&stale).steps.join("\n");
     assert!(
         steps.contains("cannot share a peer URL") && steps.contains("promote node 3"),
@@ -69,6 +69,13 @@ fn a_healthy_member_stays_until_its_record_has_changed() {
 
     let corrected = moving(&["3"], "10.0.1.23", false);
     assert_eq!(found(&corrected, check_plan) + &found(&corrected, refuse), "");
+}
+
+#[test]
+fn a_member_that_serves_stays_although_ssh_to_its_host_fails() {
+    let mut view = moving(&["3"], "10.0.1.13", true);
+    host_mut(&mut view.observed, "1").healthy_remote_voters.insert(id(&key("3")));
+    assert!(found(&view, refuse).contains("Its member is healthy"));
 }
 
 #[test]
@@ -100,5 +107,5 @@ fn nodes_that_keep_their_names_move_one_in_each_apply() {
     expect![[r#"
         Nodes that keep their names move one in each apply
         2 nodes would move. While one joins, its name must lead to its new host, and the names of the others to their current hosts. Nothing was changed.
-        Hint: Change only the host of node "3" for now. Point db3.example at 10.0.1.23, and change only the records of node "3". Apply once the hosts have stopped caching the old answer."#]].assert_eq(&found(&moving(&["1", "3"], "10.0.1.13", true), check_plan));
+        Hint: Change only the host of node "3" for now. Point db3.example at 10.0.1.23 (behind NAT, at its public address). Change only the records of node "3", and apply once the hosts have stopped caching the old answer."#]].assert_eq(&found(&moving(&["1", "3"], "10.0.1.13", true), check_plan));
 }
