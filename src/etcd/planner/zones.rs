@@ -106,8 +106,8 @@ impl Zones {
         let contents = critical
             .iter()
             .filter_map(|zone| Some(format!("Zone {zone} has {}.", nodes_in(Some(zone))?)));
-        let unplaced = nodes_in(None)
-            .map(|nodes| format!("It may also have {nodes}, for which no zone is set."));
+        let unplaced =
+            nodes_in(None).map(|nodes| format!("No zone is set for {nodes}, which may be in any."));
         let hint = if unplaced.is_some() { "Set zone on every node." } else { hint };
         let detail: Vec<String> = contents.chain(unplaced).collect();
         let summary = format!("The loss of zone {} would cost {cost}", alternatives(critical));

@@ -219,10 +219,10 @@ fn check_client_endpoints(nodes: &BTreeMap<NodeKey, Node>, diagnostics: &mut Dia
             if let Some((other, _)) = nodes.iter().find(has_it) {
                 diagnostics.error(
                     NODES.key(key.as_str()),
-                    "Two nodes under one name",
+                    "Two nodes share a client endpoint",
                     format!(
                         "Nodes \"{key}\" and \"{other}\" both have {name}, but an endpoint must \
-                         lead to one member. The name of a load balancer belongs in server_sans."
+                         lead to one member. A shared address or name belongs in server_sans."
                     ),
                 );
                 return;

@@ -14,12 +14,13 @@ use crate::{
     },
 };
 
-pub(super) const CHECKS: [Check<View>; 21] = [
+pub(super) const CHECKS: [Check<View>; 22] = [
     row(&[CheckStage::PlanChange], change::refuse),
     row(&[CheckStage::PlanChange], change::warn_of_abandoned_keys),
     row(CREATIONS, new_hosts),
     row(&[CheckStage::PlanCreation, CheckStage::PlanChange], origin_checks::check_names),
     row(&[CheckStage::PlanCreation, CheckStage::PlanChange], zones),
+    row(&[CheckStage::PlanCreation, CheckStage::Read], client_addresses),
     row(CREATIONS, origin_checks::check_creation),
     row(&[CheckStage::PlanChange], origin_checks::check_change),
     row(CREATIONS, takeover::check_creation),
@@ -50,6 +51,26 @@ fn zones(view: &View, diagnostics: &mut Diagnostics) {
     let desired = &view.desired;
     if view.before.as_ref().is_none_or(|before| before.zones != desired.zones) {
         diagnostics.0.extend(desired.zones.copies_warning(&desired.name));
+    }
+}
+
+/// step-ca listens on all addresses, so nothing else would show a wrong one.
+fn client_addresses(view: &View, diagnostics: &mut Diagnostics) {
+    for (key, node) in &view.desired.nodes {
+        if let Some((host, address)) = view.observed.host(key).zip(node.client_address)
+            && host.lacks_address(address)
+        {
+            diagnostics
+                .warning(
+                    Common::NODES.key(key.as_str()),
+                    format!("Host {} has no address {address}", node.host),
+                    "Clients cannot renew their certificates at this node's client_address.",
+                )
+                .hint(format!(
+                    "Use one of {}. Behind NAT, set client_advertise instead.",
+                    host.addresses.join(", ")
+                ));
+        }
     }
 }
 

@@ -40,7 +40,7 @@ fn a_weak_cluster_is_told_what_would_help() {
         Hint: Add a member, or use a further zone: a zone may have at most 1 of 4.
         aaabc: The loss of zone a would cost the quorum of cluster main. Zone a has nodes 1, 2, 3.
         Hint: Move members between the zones, so that none has more than 2.
-        ab-: The loss of zone a or b would cost the quorum of cluster main. Zone a has node 1. Zone b has node 2. It may also have node 3, for which no zone is set.
+        ab-: The loss of zone a or b would cost the quorum of cluster main. Zone a has node 1. Zone b has node 2. No zone is set for node 3, which may be in any.
         Hint: Set zone on every node.
     "]].assert_eq(&warnings(&placements, Zones::quorum_warning));
 }
@@ -52,7 +52,7 @@ fn a_ca_needs_a_copy_in_another_zone() {
         ab: -
         aa: The loss of zone a would cost every copy of CA main. Zone a has nodes 1, 2.
         Hint: Add a standby in another zone. Without the CA, the members that are lost with that zone cannot be replaced until it is restored from a backup.
-        a-: The loss of zone a would cost every copy of CA main. Zone a has node 1. It may also have node 2, for which no zone is set.
+        a-: The loss of zone a would cost every copy of CA main. Zone a has node 1. No zone is set for node 2, which may be in any.
         Hint: Set zone on every node.
     "]].assert_eq(&warnings(&["--", "ab", "aa", "a-"], Zones::copies_warning));
 }

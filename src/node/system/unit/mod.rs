@@ -314,10 +314,11 @@ pub(crate) fn explain(facts: &mut [UnitFact], names: &[String]) {
     }
 }
 
-/// Fills in what the running members in `names` have logged about their peers in the last minute.
+/// Fills in what the running members in `names` have just logged about their peers. etcd
+/// repeats a lasting error every 5 seconds.
 pub(crate) fn add_peer_errors(facts: &mut [UnitFact], names: &[String]) {
     for fact in facts.iter_mut().filter(|fact| fact.main_pid != 0 && names.contains(&fact.name)) {
-        fact.peer_errors = log_excerpt::peer_errors(&journal(&fact.name, clock::now_ms() - 60_000));
+        fact.peer_errors = log_excerpt::peer_errors(&journal(&fact.name, clock::now_ms() - 15_000));
         fact.has_stalled_peer = log_excerpt::shows_stall(&fact.peer_errors);
     }
 }

@@ -112,3 +112,22 @@ fn rejects_node_keys_with_hyphens() {
     assert_eq!(diagnostics.0[0].summary, "Invalid node key");
     assert!(diagnostics.0[0].detail().contains("1 to 16 lowercase letters"));
 }
+
+#[test]
+fn rejects_unusable_or_shared_client_endpoints_and_ambiguous_zones() {
+    let some = |text: &str| Some(text.to_owned());
+    let blank = NodeConfig::default;
+    for (second, summary) in [
+        (NodeConfig { client_address: some("all"), ..blank() }, "Invalid client address"),
+        (NodeConfig { client_address: some("0.0.0.0"), ..blank() }, "Invalid client address"),
+        (NodeConfig { client_advertise: some("127.0.0.1"), ..blank() }, "Clients cannot reach"),
+        (NodeConfig { client_address: some("10.0.1.1"), ..blank() }, "share a client endpoint"),
+        (NodeConfig { zone: some("Rack-A"), ..blank() }, "Invalid zone"),
+    ] {
+        let first = NodeConfig { host: "10.0.1.1".to_owned(), zone: some("rack-a"), ..blank() };
+        let second = NodeConfig { host: "10.0.1.2".to_owned(), ..second };
+        let mut found = Diagnostics::new();
+        resolve(&[("1".to_owned(), first), ("2".to_owned(), second)].into(), &mut found);
+        assert!(found.iter().any(|one| one.summary.contains(summary)), "{summary}: {found:?}");
+    }
+}

@@ -83,8 +83,8 @@ pub(super) fn running(
             None => "is not responding",
         };
         let member = names::member(&desired.name, key);
-        let why =
-            no_address(node, host).map_or_else(String::new, |why| format!(": its host has {why}"));
+        let missing = node.addresses().into_iter().find_map(|address| no_address(address, host));
+        let why = missing.map_or_else(String::new, |why| format!(": its host has {why}"));
         found.push(drifted(format!("{member} {answers}{why}"), Remedy::Await));
     }
 }

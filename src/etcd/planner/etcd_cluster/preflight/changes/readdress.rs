@@ -152,8 +152,12 @@ fn connectivity_fault(state: &ClusterState<'_>) -> Option<(String, String)> {
 /// Only warns at plan time, because the same apply may still open the firewall.
 pub(crate) fn warn(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let Some(places) = &view.answers.port_probes else { return };
-    if let Some((why, hint)) = connectivity_fault(&ClusterState::new(&view.desired, places)) {
+    let state = ClusterState::new(&view.desired, places);
+    if let Some((why, hint)) = connectivity_fault(&state) {
         diagnostics.warning(Config::PEER_PORT, "Members will not reach each other", why).hint(hint);
+    } else if !view.desired.change.former_places.is_empty() {
+        // Only the names for clients can be wrong.
+        diagnostics.extend(view.desired.warnings(names::problem(&state)));
     }
 }
 

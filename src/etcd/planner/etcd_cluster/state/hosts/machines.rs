@@ -2,13 +2,13 @@
 //! mistyped host would get another member's files, and the right member would appear to have lost
 //! its data.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, net::IpAddr};
 
 use model::Diagnostics;
 use planning::text::sentence;
 
 use crate::{
-    config::node::{Node, NodeConfig},
+    config::node::NodeConfig,
     etcd_cluster::{
         blocker::{Blocker, Location, Misplaced},
         change::Desired,
@@ -95,7 +95,7 @@ fn misplaced_nodes<'a>(
             }
             _ => duplicate_machine(state, key, host, &mut machines)
                 .or_else(|| moved(state.desired, key, host, before))
-                .or_else(|| no_address(node, host).map(Misplaced::NoAddress)),
+                .or_else(|| no_address(node.address, host).map(Misplaced::NoAddress)),
         };
         found.extend(why.map(|why| (key, why)));
     }
@@ -185,10 +185,10 @@ fn other_machine(key: &NodeKey, host: &HostFacts, before: &Observed) -> Option<M
         .then(|| Misplaced::OtherId { id: host.machine_id.clone(), known: known.to_owned() })
 }
 
-/// Describes a host that lacks its node's address.
-pub(crate) fn no_address(node: &Node, host: &HostFacts) -> Option<String> {
-    host.lacks_address(node.address)
-        .then(|| format!("no address {} (it has {})", node.address, host.addresses.join(", ")))
+/// Describes a host that lacks an address of its node.
+pub(crate) fn no_address(address: IpAddr, host: &HostFacts) -> Option<String> {
+    host.lacks_address(address)
+        .then(|| format!("no address {address} (it has {})", host.addresses.join(", ")))
 }
 
 #[cfg(test)]

@@ -368,3 +368,20 @@ fn no_peer_url_changes_without_the_member_list() {
         Some(Blocker::CannotUpdatePeerUrl { node, why: Obstacle::NoMemberList })
     );
 }
+
+#[test]
+fn a_new_name_for_clients_is_checked_before_the_restarts() {
+    let (desired, mut facts) = changed(|desired| {
+        desired.nodes.get_mut(&key("2")).expect("a node").client_advertise =
+            Some("db2.example".to_owned());
+    });
+    host_mut(&mut facts, "1").unresolved = vec!["db2.example".to_owned()];
+    let mut view = View::of(desired, facts.clone());
+    view.answers.port_probes = Some(facts);
+    let mut found = Diagnostics::default();
+    warn(&view, &ClusterState::new(&view.desired, &view.observed), &mut found);
+    assert!(
+        found.iter().any(|one| one.cause.contains("does not resolve on 10.0.1.11")),
+        "{found:?}"
+    );
+}
