@@ -36,21 +36,9 @@ pub(crate) fn require_ca(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow
 }
 
 /// Starts the members of a new cluster together, because none becomes ready until a majority runs.
-pub(crate) fn start(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+pub(crate) fn start(_: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let findings = plan.findings();
-    let mut down = Vec::new();
-    for key in findings.nodes() {
-        // A boot has started it, with files that no step has recorded. Once it is part of a quorum
-        // it would need a rolling restart, which a cluster of two cannot have.
-        let is_unrecorded =
-            state.is_up(key) && state.requires_restart(key) && state.is_unavailable();
-        if is_unrecorded {
-            plan.push(Step::StopMember { node: key.clone() });
-        }
-        if is_unrecorded || findings.has(key, Remedy::Start) {
-            down.push(key.clone());
-        }
-    }
+    let down: Vec<NodeKey> = findings.nodes_with(Remedy::Start).cloned().collect();
     if !down.is_empty() {
         plan.push(Step::StartMembers { nodes: down });
     }
