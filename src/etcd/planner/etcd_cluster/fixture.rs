@@ -229,6 +229,7 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: InitialState) -> HostFacts {
         let noted = NotedFields {
             started_with: fingerprint(desired, key, node),
             checks_revocation: desired.checks_revocation,
+            awaits_first_start: false,
             bootstrapped: existing,
             ..NotedFields::default()
         };

@@ -74,7 +74,7 @@ impl<'a> Expected<'a> {
             }
             Step::WriteFiles { node, requires_restart: false } => {
                 self.install(node, written_without_restart(&self.before, node, self.phase()));
-                self.note(node, Note::Nothing);
+                self.note(node, Note::of_written_files(&self.before, node));
             }
             Step::FinishBootstrap { node } => {
                 let items = written_without_restart(&self.before, node, InitialState::Existing);

@@ -9,9 +9,12 @@ use crate::{
         change::Desired,
         render::files::{InitialState, fingerprint},
         spec::restore::Restored,
-        state::inputs::{
-            manifest::{Manifest, NotedFields},
-            origin::Origin,
+        state::{
+            cluster::ClusterState,
+            inputs::{
+                manifest::{Manifest, NotedFields},
+                origin::Origin,
+            },
         },
     },
     name::NodeKey,
@@ -25,6 +28,8 @@ pub enum Note {
     Nothing,
     /// The member needs a restart, regardless of its files.
     NeedsRestart,
+    /// The member of a new cluster has its files. A boot can start it with them before a step does.
+    Prepared,
     /// The member starts with its current files.
     Started,
     /// The cluster has reached quorum for the first time.
@@ -37,6 +42,14 @@ pub enum Note {
     Relocated,
     /// The previous tool's unit is stopped next. From then on, every apply continues the takeover.
     TakenOver,
+}
+
+impl Note {
+    /// What a step records when it writes the files of a member that needs no restart for them.
+    pub fn of_written_files(state: &ClusterState<'_>, key: &NodeKey) -> Self {
+        let has_run = state.is_bootstrapped() || state.is_up(key) || state.has_data(key);
+        if has_run { Self::Nothing } else { Self::Prepared }
+    }
 }
 
 /// The latest record on each host, limited to the fields that steps change.
@@ -76,17 +89,20 @@ impl Notes {
         match note {
             Note::Nothing => {}
             Note::NeedsRestart => noted.started_with.clear(),
+            Note::Prepared => {
+                noted.awaits_first_start |= noted.started_with.is_empty();
+                record_options(&mut noted, desired, key);
+            }
             Note::Started => {
-                noted.started_with = fingerprint(desired, key, &desired.nodes[key]);
-                // An action restarts a member with the files that it has.
-                if desired.change.operation.is_none() {
-                    noted.checks_revocation = desired.checks_revocation;
-                }
-                noted.restart_trigger.clone_from(&desired.restart_trigger);
+                noted.awaits_first_start = false;
+                record_options(&mut noted, desired, key);
                 noted.former_origin = noted.origin.take().or(noted.former_origin);
                 noted.restored = self.restored_at_start(desired, noted.restored);
             }
-            Note::Bootstrapped => noted.bootstrapped = true,
+            Note::Bootstrapped => {
+                noted.bootstrapped = true;
+                noted.awaits_first_start = false;
+            }
             Note::Restored(restored) => {
                 // The incarnation rises only once the recovery is done: if the member never forces
                 // a new cluster, the others are not lost.
@@ -152,7 +168,9 @@ impl Notes {
 
     /// Whether applies have started a quorum of the members, with or without success.
     pub fn has_started_quorum(&self, desired: &Desired) -> bool {
-        let started = self.noted.values().filter(|noted| !noted.started_with.is_empty());
+        let started = self.noted.values();
+        let started =
+            started.filter(|noted| !noted.started_with.is_empty() && !noted.awaits_first_start);
         Quorum::of(desired.nodes.len()).is_met_by(started.count())
     }
 
@@ -160,4 +178,14 @@ impl Notes {
     pub fn phase(&self) -> InitialState {
         if self.is_bootstrapped() { InitialState::Existing } else { InitialState::New }
     }
+}
+
+/// Records the options with which the member runs after its next start.
+fn record_options(noted: &mut NotedFields, desired: &Desired, key: &NodeKey) {
+    noted.started_with = fingerprint(desired, key, &desired.nodes[key]);
+    // An action restarts a member with the files that it has.
+    if desired.change.operation.is_none() {
+        noted.checks_revocation = desired.checks_revocation;
+    }
+    noted.restart_trigger.clone_from(&desired.restart_trigger);
 }

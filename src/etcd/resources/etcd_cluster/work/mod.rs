@@ -323,7 +323,8 @@ impl ClusterWork<'_> {
                 if *requires_restart {
                     self.write(node, phase, Note::NeedsRestart).await
                 } else {
-                    self.write_without_restart(node, phase, Note::Nothing).await
+                    let note = Note::of_written_files(&self.state(), node);
+                    self.write_without_restart(node, phase, note).await
                 }
             }
             Step::EnableUnits { node } => self.enable(node).await,

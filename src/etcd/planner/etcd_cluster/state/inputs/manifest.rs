@@ -44,6 +44,10 @@ pub struct Manifest {
     /// out, so that the restart for it can wait.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub checks_revocation: bool,
+    /// No apply has started the member yet. `started_with` then describes the files with which a
+    /// boot of its host would start it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_first_start: bool,
     /// The cluster has reached its first quorum. From then on, a member with a missing disk must
     /// not start empty.
     pub bootstrapped: bool,
@@ -95,6 +99,8 @@ pub(crate) struct NotedFields {
     /// As [`Manifest::started_with`].
     pub(crate) started_with: String,
     pub(crate) checks_revocation: bool,
+    /// As [`Manifest::awaits_first_start`].
+    pub(crate) awaits_first_start: bool,
     /// As [`Manifest::restart_trigger`].
     pub(crate) restart_trigger: Option<String>,
     /// As [`Manifest::bootstrapped`].
@@ -129,6 +135,7 @@ impl Manifest {
         NotedFields {
             started_with: self.started_with.clone(),
             checks_revocation: self.checks_revocation,
+            awaits_first_start: self.awaits_first_start,
             restart_trigger: self.restart_trigger.clone(),
             bootstrapped: self.bootstrapped,
             incarnation: self.incarnation,
@@ -160,6 +167,7 @@ impl Manifest {
             issuer: desired.issuer.name.to_string(),
             started_with: noted.started_with.clone(),
             checks_revocation: noted.checks_revocation,
+            awaits_first_start: noted.awaits_first_start,
             restart_trigger: noted.restart_trigger.clone(),
             bootstrapped: noted.bootstrapped,
             incarnation: noted
