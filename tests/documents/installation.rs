@@ -31,7 +31,7 @@ fn no_install_command_builds_the_jitter_source() -> Outcome {
     let guide = fs::read_to_string(root().join("docs/guides/install.md"))?;
     let is_from_git = |line: &&str| line.contains("cargo install") && line.contains("--git");
     let commands: Vec<&str> = guide.lines().filter(is_from_git).collect();
-    assert!(!commands.is_empty());
+    assert_ne!(commands, [""; 0]);
     for command in commands {
         assert!(command.starts_with(&format!("{VARIABLE}=1 ")), "{command}");
     }

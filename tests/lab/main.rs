@@ -97,7 +97,10 @@ fn run(action: Action) -> Outcome {
         Action::Up(options) => up(&home, &options),
         Action::Down { lab, all } => down(&home, &lab, all),
         Action::Programs { names } => programs(&home, &names),
-        Action::Status { lab, json } => status::print(&home, lab.as_deref(), json),
+        Action::Status { lab, json } => {
+            status::print(&home, lab.as_deref(), json)?;
+            Ok(ExitCode::SUCCESS)
+        }
         Action::Ssh { target, command } => {
             let lab = Lab::open(&home, &target.lab)?;
             let mut ssh = lab.host(&target.host)?.ssh();

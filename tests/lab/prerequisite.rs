@@ -169,7 +169,7 @@ pub fn for_programs() -> Result<(), Error> {
     }
     Err(Error::Missing {
         program: "Go".to_owned(),
-        hint: "install Go 1.26 or newer, which builds the binaries that cannot be downloaded"
+        hint: "install Go 1.27 or newer, which builds the binaries that cannot be downloaded"
             .to_owned(),
     })
 }

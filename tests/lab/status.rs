@@ -1,12 +1,11 @@
 //! Reports the lab's status as text or JSON.
 
 use std::collections::BTreeMap;
+use std::error::Error;
 use std::path::PathBuf;
-use std::process::ExitCode;
 
 use serde::Serialize;
 
-use crate::Outcome;
 use lab::peers::program::{self, Program};
 use lab::{Family, Home, Host, Lab, Release};
 
@@ -48,7 +47,7 @@ struct HostStatus {
 }
 
 /// Prints the lab of this name, or all of them.
-pub(crate) fn print(home: &Home, lab: Option<&str>, json: bool) -> Outcome {
+pub(crate) fn print(home: &Home, lab: Option<&str>, json: bool) -> Result<(), Box<dyn Error>> {
     let labs = lab.map_or_else(|| Lab::all(home), |name| Ok(vec![Lab::open(home, name)?]))?;
     let labs = labs.iter().map(lab_status).collect();
     let status = Status {
@@ -60,7 +59,7 @@ pub(crate) fn print(home: &Home, lab: Option<&str>, json: bool) -> Outcome {
     };
     if json {
         crate::say!("{}", serde_json::to_string_pretty(&status)?);
-        return Ok(ExitCode::SUCCESS);
+        return Ok(());
     }
     if status.labs.is_empty() {
         crate::say!("no lab is running (`cargo lab up` creates one)");
@@ -69,7 +68,7 @@ pub(crate) fn print(home: &Home, lab: Option<&str>, json: bool) -> Outcome {
         crate::say!("lab {} on {}", lab.name, lab.bridge.as_deref().unwrap_or("no bridge"));
         show(&lab.hosts);
     }
-    Ok(ExitCode::SUCCESS)
+    Ok(())
 }
 
 fn show(hosts: &[HostStatus]) {

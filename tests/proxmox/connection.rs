@@ -153,8 +153,7 @@ fn length(headers: &HeaderMap) -> u64 {
 fn content_type(headers: &HeaderMap) -> (String, Option<String>) {
     let text = headers
         .get(header::CONTENT_TYPE)
-        .map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned())
-        .unwrap_or_default();
+        .map_or_default(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
     let mut parts = text.split([';', ',']).map(str::trim);
     let kind = parts.next().unwrap_or_default().to_owned();
     let boundary = parts.find_map(|part| {

@@ -469,7 +469,7 @@ impl State {
     /// Creates a schematic with an owner, which changes its ID.
     async fn own(&self, request: Request<Incoming>) -> Response<Body> {
         let body = request.into_body().collect().await;
-        let body = body.map(Collected::to_bytes).unwrap_or_default();
+        let body = body.map_or_default(Collected::to_bytes);
         let post = self.client.post(format!("{}/schematics", self.real));
         let reply = post.body(body).send().await.expect("the real one answers");
         let status = reply.status();
@@ -503,7 +503,7 @@ impl State {
             headers.remove(name);
         }
         let body = body.collect().await;
-        let body = body.map(Collected::to_bytes).unwrap_or_default();
+        let body = body.map_or_default(Collected::to_bytes);
         let outgoing = self
             .client
             .request(parts.method, format!("{}{path}", self.real))

@@ -81,7 +81,7 @@ async fn answer_to(
     };
     let scopes: Vec<String> = if request.method() == Method::POST {
         let body = request.into_body().collect().await;
-        let body = body.map(Collected::to_bytes).unwrap_or_default();
+        let body = body.map_or_default(Collected::to_bytes);
         let fields = fields(&String::from_utf8_lossy(&body));
         let is = |name: &str, value: &str| fields.contains(&(name.to_owned(), value.to_owned()));
         if !is("grant_type", "refresh_token")

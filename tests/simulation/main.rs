@@ -83,7 +83,7 @@ fn scenarios(directory: &str) -> Vec<(String, String)> {
     let files = fs::read_dir(directory).expect("a directory of scenarios");
     let mut paths: Vec<_> = files.map(|file| file.expect("a file").path()).collect();
     paths.sort();
-    assert!(!paths.is_empty());
+    assert_ne!(paths.len(), 0);
     let read = |path: &PathBuf| {
         (
             path.file_stem().expect("a name").display().to_string(),

@@ -35,7 +35,6 @@ mod relay;
 mod report;
 mod revoked_keys;
 mod session;
-mod short_scalar;
 mod text;
 
 /// Messages and client of the helper's interface, generated from `proto/node.proto`.

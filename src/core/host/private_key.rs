@@ -12,7 +12,7 @@ use md5::{Digest as _, Md5};
 use russh::keys::{PrivateKey, PublicKey, decode_secret_key};
 use zeroize::Zeroizing;
 
-use crate::{host_key::type_and_key, short_scalar};
+use crate::host_key::type_and_key;
 
 /// Why a text yields no private key. No variant quotes the text.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -129,14 +129,10 @@ impl Pem {
                 self.parse_der(&self.der, Some(required()?)).ok_or(KeyError::Passphrase)
             }
             "OPENSSH PRIVATE KEY" => {
-                let short = || short_scalar::decode(&self.der, passphrase);
-                let key = PrivateKey::from_bytes(&self.der).ok().or_else(short);
-                let key = key.ok_or(KeyError::Format)?;
+                let key = PrivateKey::from_bytes(&self.der).map_err(|_| KeyError::Format)?;
                 match passphrase {
                     _ if !key.is_encrypted() => Ok(key),
-                    Some(passphrase) => {
-                        key.decrypt(passphrase).ok().or_else(short).ok_or(KeyError::Passphrase)
-                    }
+                    Some(passphrase) => key.decrypt(passphrase).map_err(|_| KeyError::Passphrase),
                     None => Err(KeyError::Encrypted(Some(key.public_key().clone().into()))),
                 }
             }

@@ -118,13 +118,9 @@ impl Type {
                     .iter()
                     .map(|(name, ty)| Ok((name.clone(), Self::from_json(ty)?)))
                     .collect::<Result<_, InvalidType>>()?,
-                optional: parts
-                    .get(2)
-                    .and_then(|names| names.as_array())
-                    .map(|names| {
-                        names.iter().filter_map(|name| name.as_str().map(str::to_owned)).collect()
-                    })
-                    .unwrap_or_default(),
+                optional: parts.get(2).and_then(|names| names.as_array()).map_or_default(|names| {
+                    names.iter().filter_map(|name| name.as_str().map(str::to_owned)).collect()
+                }),
             })),
             _ => Err(invalid()),
         }

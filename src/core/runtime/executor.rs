@@ -345,7 +345,7 @@ async fn log_reminders(
     last_error: &Mutex<Option<String>>,
 ) -> Infallible {
     if !enabled!(Level::INFO) {
-        return std::future::pending().await;
+        std::future::pending::<()>().await;
     }
     let began = Instant::now();
     let mut elapsed = FIRST_REMINDER_DELAY;

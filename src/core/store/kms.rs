@@ -118,7 +118,7 @@ impl Kms {
             let key = key_id.map_or_else(String::new, |key_id| format!(" key {key_id}"));
             Error::of(format!("decrypting with KMS{key}"), &error)
         })?;
-        Ok(answer.plaintext.map(Blob::into_inner).unwrap_or_default())
+        Ok(answer.plaintext.map_or_default(Blob::into_inner))
     }
 }
 

@@ -134,7 +134,7 @@ impl DataSource<Config> for EtcdBackups {
             let place = config.s3.or_default();
             let mut diagnostics = near_misses(&place, &Attr::Null);
             diagnostics.extend(check_ca_certificate(&place));
-            diagnostics.extend(config.s3.known().map(S3Place::errors).unwrap_or_default());
+            diagnostics.extend(config.s3.known().map_or_default(S3Place::errors));
             diagnostics
         })
     }

@@ -10,7 +10,7 @@ const KEYS: [&str; 2] = ["max-request-bytes", "quota-backend-bytes"];
 /// The limits in bytes that the configuration file sets. Unset limits have etcd's defaults and are
 /// omitted.
 pub(super) fn read(configuration: &Path) -> BTreeMap<String, u64> {
-    let text = bounded::read(configuration).map(|file| file.bytes).unwrap_or_default();
+    let text = bounded::read(configuration).map_or_default(|file| file.bytes);
     let text = String::from_utf8_lossy(&text);
     let of = |key: &str| {
         let mut lines = text.lines();

@@ -42,7 +42,7 @@ impl Stored {
             Name::parse(cluster).map_err(|error| Failed::invalid(cluster, error.to_string()))?;
         let read = |path: String| {
             let content = bounded::read(&root.at(&path));
-            content.map(|content| content.bytes).unwrap_or_default()
+            content.map_or_default(|content| content.bytes)
         };
         let list = read(revocation::list_path(&cluster));
         Ok(Self {

@@ -571,7 +571,7 @@ mod tests {
         symlink(&theirs, data.join("deleted")).expect("a link");
         assert_error(tree.private_subdirectory("deleted"), "Not a directory");
         let refused = Tree::open(&data.join("deleted")).err();
-        let hint = refused.map(|failed| failed.0.hint).unwrap_or_default();
+        let hint = refused.map_or_default(|failed| failed.0.hint);
         assert!(hint.starts_with("Run `rm "), "{hint}");
     }
 }

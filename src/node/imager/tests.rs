@@ -287,7 +287,7 @@ async fn cleans_up_orphaned_builds_but_not_running_ones() {
 fn unusable(host: &TestHost, requested: &str) -> Failed {
     let failed = engine::probe(host.root(), requested).expect_err("no engine");
     assert_eq!(failed.0.kind(), Kind::EngineUnavailable, "{failed}");
-    assert!(!failed.0.hint.is_empty());
+    assert_ne!(failed.0.hint, "");
     failed
 }
 

@@ -88,14 +88,13 @@ pub(super) fn fact(
             fact.misowned_path = Tree::open(&path)
                 .ok()
                 .and_then(|tree| tree.first_misowned_path())
-                .map(|below| format!("{}/{}", query.path, below.display()))
-                .unwrap_or_default();
+                .map_or_default(|below| format!("{}/{}", query.path, below.display()));
             fact.database_bytes = database_bytes(&path).unwrap_or_default();
         }
         Kind::Directory
     } else if found.is_symlink() {
         fact.link_target =
-            fs::read_link(&path).map(|target| target.display().to_string()).unwrap_or_default();
+            fs::read_link(&path).map_or_default(|target| target.display().to_string());
         Kind::Link
     } else {
         Kind::Other

@@ -114,7 +114,7 @@ fn process(root: &Root, pid: u32, place: &Path) -> Option<EtcdProcess> {
         pid,
         unit: if is_contained || is_dedicated(&unit, pid) { unit } else { String::new() },
         executable: executable.display().to_string(),
-        user: user.map(|uid| account::user_name(root, uid)).unwrap_or_default(),
+        user: user.map_or_default(|uid| account::user_name(root, uid)),
         arguments,
         environment,
         configuration: configuration.unwrap_or_default(),

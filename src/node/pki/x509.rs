@@ -115,8 +115,7 @@ pub(crate) fn describe(fact: &mut CertificateFact, chain: &[u8], key: Option<&st
         return;
     };
     fact.fingerprint = digest::bytes(blocks[0].contents());
-    fact.chain_fingerprint =
-        blocks.last().map(|last| digest::bytes(last.contents())).unwrap_or_default();
+    fact.chain_fingerprint = blocks.last().map_or_default(|last| digest::bytes(last.contents()));
     fact.not_before_ms = leaf.validity().not_before.timestamp() * 1000;
     fact.not_after_ms = leaf.validity().not_after.timestamp() * 1000;
     fact.chain_not_after_ms = issuers_expiry_ms(chain, None);

@@ -47,7 +47,7 @@ pub(crate) struct Loaded {
 
 impl Loaded {
     fn read(root: &Root, ledger: &Ledger, path: &str) -> Self {
-        let bytes = bounded::read(&root.at(path)).map(|content| content.bytes).unwrap_or_default();
+        let bytes = bounded::read(&root.at(path)).map_or_default(|content| content.bytes);
         let sha256 = ledger.fingerprint(path, &bytes);
         let is_kept = bytes.len() <= MAX_CONTENT_BYTES && !holds_secret(path, &bytes);
         Self { sha256, content: is_kept.then(|| String::from_utf8(bytes).ok()).flatten() }

@@ -251,7 +251,7 @@ mod tests {
         assert!(!all(&root).is_empty(), "another token cannot release it");
         held.release("etcd_cluster/k8s", "1");
         take(&root, "etcd_cluster/k8s", "another apply", Duration::ZERO).expect("free again");
-        assert!(all(&root).is_empty());
+        assert_eq!(all(&root), []);
     }
 
     #[test]

@@ -28,10 +28,9 @@ pub(crate) fn facts(ports: &[u32], ledger: &Ledger, requesters: &[String]) -> Ve
             .owners
             .iter()
             .find(|(_, owner)| owner.ports.iter().any(|own| u32::from(*own) == *port))
-            .map(|(name, _)| name.clone())
-            .unwrap_or_default();
+            .map_or_default(|(name, _)| name.clone());
         let socket = if requesters.contains(&claimed_by) { None } else { sockets.get(port) };
-        let (process, unit) = socket.map(|socket| holder(socket)).unwrap_or_default();
+        let (process, unit) = socket.map_or_default(|socket| holder(socket));
         PortFact { port: *port, claimed_by, listening: socket.is_some(), process, unit }
     });
     facts.collect()

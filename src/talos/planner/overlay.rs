@@ -92,8 +92,8 @@ mod tests {
         assert_eq!(rejected(board(), "amd64", "iso"), both);
         assert_eq!(rejected(board(), "amd64", "raw"), ["architecture"]);
         assert_eq!(rejected(board(), "arm64", "qcow2"), ["image_format"]);
-        assert!(rejected(board(), "arm64", "raw").is_empty());
-        assert!(rejected(config(), "amd64", "iso").is_empty());
+        assert_eq!(rejected(board(), "arm64", "raw").len(), 0);
+        assert_eq!(rejected(config(), "amd64", "iso").len(), 0);
     }
 
     #[test]
@@ -106,7 +106,7 @@ mod tests {
             }),
             ..imager_config()
         };
-        assert!(rejected(board(), "amd64", "raw").is_empty());
+        assert_eq!(rejected(board(), "amd64", "raw").len(), 0);
         assert_eq!(rejected(board(), "amd64", "iso"), ["image_format"]);
     }
 }

@@ -31,7 +31,7 @@ fn a_damaged_schematic_has_an_id_or_errors_with_positions() {
             true
         }
         Err(invalid) => {
-            assert!(!invalid.0.is_empty());
+            assert_ne!(invalid.0.len(), 0);
             assert!(invalid.0.iter().all(|at| at.line > 0 && at.column > 0));
             false
         }

@@ -12,7 +12,7 @@ fn an_accepted_task_id_names_its_node_and_type() {
             return false;
         };
         assert_eq!(upid.to_string(), text);
-        assert!(!upid.node().is_empty());
+        assert_ne!(upid.node(), "");
         assert!(text.starts_with(&format!("UPID:{}:", upid.node())));
         assert!(text.contains(&format!(":{}:", upid.kind())));
         true

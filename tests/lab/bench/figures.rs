@@ -127,8 +127,8 @@ fn line(row: &Row) -> String {
         "| {} | {} | {} | {} | {goal}{} | {} |\n",
         row.figure.what,
         row.figure.shown(),
-        baseline.map(Figure::shown).unwrap_or_default(),
-        ratio.map(|ratio| format!("{ratio:.2}")).unwrap_or_default(),
+        baseline.map_or_default(Figure::shown),
+        ratio.map_or_default(|ratio| format!("{ratio:.2}")),
         if is_missed { ", **missed**" } else { "" },
         baseline.map_or("", |baseline| baseline.what),
     )

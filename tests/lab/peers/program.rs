@@ -388,7 +388,7 @@ mod tests {
         assert_eq!(versions("etcd"), [DEFAULT_ETCD]);
         let all = Program::named("etcd").expect("the modules");
         assert_eq!(versions(OTHER_ETCD_VERSIONS).len(), all.len() - 1);
-        assert!(versions("sshd").is_empty());
+        assert_eq!(versions("sshd"), [""; 0]);
     }
 
     #[test]

@@ -4,7 +4,6 @@
 //! Cargo checks each copied crate against its fingerprint. The project's own crates are never
 //! copied, because cargo would mistake those of another checkout for unchanged ones.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -19,7 +18,8 @@ use crate::repository;
 /// The copy is replaced when one of these changes.
 const INPUTS: [&str; 4] = [".cargo/config.toml", "Cargo.lock", "Cargo.toml", "rust-toolchain.toml"];
 const KEY_FILE: &str = "key";
-const FINGERPRINTS: &str = ".fingerprint";
+/// Cargo keeps the fingerprints and files of each package in `build/<package>`.
+const PACKAGES: &str = "build";
 
 /// The copy for one target directory.
 #[derive(Debug)]
@@ -81,30 +81,20 @@ fn report(result: io::Result<()>) {
     }
 }
 
-/// Cargo names the fingerprint of a build `<package>-<hash>`, and ends the names of its files with
-/// the same hash.
 fn copy(from: &Path, to: &Path, except: &[String]) -> io::Result<()> {
-    let names = |directory: &str| -> io::Result<Vec<String>> {
-        let entries = fs::read_dir(from.join(directory))?;
-        entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
-    };
-    let fingerprints = names(FINGERPRINTS)?;
-    let builds = fingerprints.iter().filter_map(|name| name.rsplit_once('-'));
-    let builds = builds.filter(|(package, _)| !except.iter().any(|own| own == package));
-    let hashes: BTreeSet<&str> = builds.map(|(_, hash)| hash).collect();
-    // Fingerprints come last, so that an interrupted copy claims nothing that it lacks.
-    for directory in ["build", "deps", FINGERPRINTS] {
-        let mut names = names(directory)?;
-        names.retain(|name| name.split(['-', '.']).any(|part| hashes.contains(part)));
-        fs::create_dir_all(to.join(directory))?;
-        for chunk in names.chunks(500) {
-            // Cargo compares modification times, which `-p` preserves.
-            let mut cp = command(&["cp", "-Rpf", "--"]);
-            cp.args(chunk).arg(to.join(directory)).current_dir(from.join(directory));
-            command::output(&mut cp).map_err(io::Error::other)?;
+    // An interrupted copy must not leave a fingerprint whose files are incomplete.
+    let partial = to.join("build.partial");
+    fs::create_dir_all(&partial)?;
+    // Cargo compares modification times, which `-p` preserves.
+    let mut cp = command(&["cp", "-Rpf", "--"]);
+    for entry in fs::read_dir(from.join(PACKAGES))? {
+        let entry = entry?;
+        if !except.iter().any(|own| entry.file_name() == **own) {
+            cp.arg(entry.path());
         }
     }
-    Ok(())
+    command::output(cp.arg(&partial)).map_err(io::Error::other)?;
+    fs::rename(partial, to.join(PACKAGES))
 }
 
 #[cfg(test)]
@@ -114,12 +104,8 @@ mod tests {
     #[test]
     fn copies_third_party_crates_with_their_times_and_none_of_our_own() -> io::Result<()> {
         let (from, to) = (tempfile::tempdir()?, tempfile::tempdir()?);
-        let theirs = [
-            ".fingerprint/aws-lc-sys-1a/lib",
-            "build/aws-lc-sys-1a/out/a.o",
-            "deps/libaws_lc_sys-1a.rlib",
-        ];
-        let ours = [".fingerprint/tf-plugin-2b/lib", "build/tf-plugin-2b/output", "deps/layer-2b"];
+        let theirs = ["build/aws-lc-sys/1a/fingerprint/lib", "build/aws-lc-sys/1a/out/a.o"];
+        let ours = ["build/tf-plugin/2b/fingerprint/lib", "build/tf-plugin/2b/out/layer-2b"];
         for file in theirs.iter().chain(&ours).map(|file| from.path().join(file)) {
             fs::create_dir_all(file.parent().expect("a directory"))?;
             fs::File::create(file)?.set_modified(std::time::UNIX_EPOCH)?;

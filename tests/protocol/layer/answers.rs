@@ -117,11 +117,11 @@ async fn a_data_source_returns_its_input() -> Outcome {
         config: config.clone(),
     };
     let answer = plugin.calls()?.validate_data_source_config(request).await?.into_inner();
-    assert!(answer.diagnostics.is_empty());
+    assert_eq!(answer.diagnostics, []);
     let request = wire::read_data_source::Request { type_name, config, ..Default::default() };
     let answer = plugin.calls()?.read_data_source(request).await?.into_inner();
     assert_eq!(read(answer.state.as_ref(), &ty)?.get("echo"), &given);
-    assert!(errors(&answer.diagnostics).is_empty());
+    assert_eq!(errors(&answer.diagnostics), [""; 0]);
     assert_eq!(answer.diagnostics.len(), 1, "a warning is passed on");
     plugin.shutdown().await?;
     Ok(())

@@ -89,7 +89,7 @@ async fn stop_lets_a_running_apply_reach_a_safe_point() -> Outcome {
     let answer = plugin.calls()?.stop(wire::stop::Request {}).await?;
     assert_eq!(answer.into_inner().error, "");
     let applied = apply.await??;
-    assert!(tests::client::errors(&applied.diagnostics).is_empty());
+    assert_eq!(tests::client::errors(&applied.diagnostics), [""; 0]);
     plugin.schemas().await?;
     left_nothing(&plugin.shutdown().await?);
     Ok(())

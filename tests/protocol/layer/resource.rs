@@ -38,7 +38,7 @@ fn everything() -> [(&'static str, Value); 12] {
 async fn the_plan_is_empty_after_apply() -> Outcome {
     let plugin = running().await?;
     let (mut lifecycle, config) = thing(&plugin, "a", everything()).await?;
-    assert!(errors(&lifecycle.validate(&config).await?).is_empty());
+    assert_eq!(errors(&lifecycle.validate(&config).await?), [""; 0]);
     lifecycle.apply(&config).await?;
     for _ in 0..3 {
         assert!(lifecycle.is_settled(&config).await?, "without a refresh");
@@ -162,7 +162,7 @@ async fn validation_accepts_unknown_values() -> Outcome {
     let plugin = running().await?;
     let (mut lifecycle, _) = thing(&plugin, "a", []).await?;
     let unknown = tests::client::unknown_everywhere(&lifecycle.block);
-    assert!(errors(&lifecycle.validate(&unknown).await?).is_empty());
+    assert_eq!(errors(&lifecycle.validate(&unknown).await?), [""; 0]);
     assert!(!lifecycle.plan(&unknown).await?.state.is_wholly_known());
     plugin.shutdown().await?;
     Ok(())

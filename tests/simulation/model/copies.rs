@@ -67,7 +67,7 @@ impl Host {
 
     pub(crate) fn set_unmanaged_aside(&mut self, path: &str) -> String {
         let found = self.old_directories.extract_if(.., |old| old.path == path).next();
-        found.map(|old| self.keep(old)).unwrap_or_default()
+        found.map_or_default(|old| self.keep(old))
     }
 }
 

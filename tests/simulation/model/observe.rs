@@ -207,7 +207,7 @@ impl World {
         };
         let recorded = host.recorded.get(&query.path);
         let inventory = host.secrets(&query.path).unwrap_or_default().inventory();
-        let content = Some(file.content.clone()).filter(|_| query.content);
+        let content = query.content.then(|| file.content.clone());
         FileFact {
             path: query.path.clone(),
             kind: match file.kind {
@@ -242,7 +242,7 @@ impl World {
         let listener = self.listener(key, &port.to_string());
         PortFact {
             port,
-            claimed_by: claim.map(|(owner, _)| owner.clone()).unwrap_or_default(),
+            claimed_by: claim.map_or_default(|(owner, _)| owner.clone()),
             listening: listener.is_some(),
             unit: listener.unwrap_or_default(),
             ..PortFact::default()
@@ -396,10 +396,10 @@ fn unit(host: &Host, name: &str, now_ms: i64) -> UnitFact {
         }
         .to_owned(),
         active_since_ms: since_ms,
-        executable_sha256: process.map(|process| process.binary.clone()).unwrap_or_default(),
+        executable_sha256: process.map_or_default(|process| process.binary.clone()),
         exec_start: command.map(str::to_owned).into_iter().collect(),
         user: user.unwrap_or_default().to_owned(),
-        runs_as: process.map(|process| process.user.clone()).unwrap_or_default(),
+        runs_as: process.map_or_default(|process| process.user.clone()),
         restarts: unit.restarts,
         has_stale_data: name == host.member_unit
             && unit.is_up

@@ -170,7 +170,7 @@ impl Host {
             return CertificateFact {
                 path,
                 present: first.is_some(),
-                fingerprint: first.map(Authority::fingerprint).unwrap_or_default(),
+                fingerprint: first.map_or_default(Authority::fingerprint),
                 ..CertificateFact::default()
             };
         };

@@ -103,7 +103,7 @@ impl World {
                 "etcd".to_owned(),
                 format!("--config-file={}", process.configuration_path),
             ],
-            configuration: file.map(|file| file.content.clone()).unwrap_or_default(),
+            configuration: file.map_or_default(|file| file.content.clone()),
             is_enabled: host.units[&host.member_unit].is_enabled,
             ..EtcdProcess::default()
         })

@@ -47,7 +47,7 @@ impl World {
             .iter()
             .find(keeps_leading)
             .or_else(|| keys.iter().max_by_key(|key| reached(key).len()));
-        hub.map(reached).unwrap_or_default()
+        hub.map_or_default(reached)
     }
 
     pub(crate) fn lose_zone(&mut self, zone: &str) {

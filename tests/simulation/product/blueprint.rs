@@ -107,8 +107,7 @@ impl Blueprint {
     fn nodes(&self, world: &World, address: &str) -> Json {
         let entry = |key: NodeKey| {
             let node = &world.nodes[&key];
-            let machine =
-                Some(&node.machine).filter(|_| !self.omits_machines || address != CLUSTER);
+            let machine = (!self.omits_machines || address != CLUSTER).then_some(&node.machine);
             let mut entry = json!({ "host": node.host, "machine": machine });
             if self.has(Feature::HostKeys) {
                 entry["host_key"] = node.host_key().into();

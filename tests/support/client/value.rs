@@ -32,7 +32,7 @@ pub fn errors(diagnostics: &[wire::Diagnostic]) -> Vec<String> {
         .iter()
         .filter(|diagnostic| diagnostic.severity() == expected)
         .map(|diagnostic| {
-            let place = diagnostic.attribute.as_ref().map(place).unwrap_or_default();
+            let place = diagnostic.attribute.as_ref().map_or_default(place);
             format!("{place}: {}: {}", diagnostic.summary, diagnostic.detail)
         })
         .collect()

@@ -29,6 +29,10 @@ pub(super) const ALGORITHMS: [Algorithm; 6] = [
     Algorithm::Rsa { hash: Some(HashAlg::Sha256) },
 ];
 
+/// Groups that russh supports, but does not offer by default.
+const LARGE_GROUPS: [kex::Name; 4] =
+    [kex::DH_G16_SHA512, kex::DH_G18_SHA512, kex::DH_G17_SHA512, kex::DH_G15_SHA512];
+
 /// The defaults of russh, with the NIST curves before finite-field Diffie-Hellman. Servers in FIPS
 /// mode offer both and no curve25519, and russh would compute in a group of 8192 bits on the async
 /// runtime.
@@ -36,7 +40,7 @@ pub(super) fn key_exchanges() -> Vec<kex::Name> {
     let mut names = Preferred::DEFAULT.kex.to_vec();
     let first_slow = names.iter().position(|name| name.as_ref().starts_with("diffie-hellman"));
     let slow = names.split_off(first_slow.unwrap_or(names.len()));
-    [names.as_slice(), &NIST_CURVES[..], slow.as_slice()].concat()
+    [names.as_slice(), &NIST_CURVES[..], slow.as_slice(), &LARGE_GROUPS[..]].concat()
 }
 
 /// One key type can have several signature algorithms.

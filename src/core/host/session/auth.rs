@@ -463,6 +463,7 @@ fn read_text(path: &Path) -> std::io::Result<String> {
 /// Signs certificate logins with a local key.
 struct LocalSigner(Arc<PrivateKey>);
 
+#[expect(clippy::unused_async_trait_impl, reason = "russh declares the methods async")]
 impl russh::Signer for LocalSigner {
     type Error = AgentAuthError;
 

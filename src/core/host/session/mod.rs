@@ -288,20 +288,19 @@ impl Hop<'_> {
         let interval = self.timing.keepalive_interval;
         let missed_keepalives =
             self.timing.keepalive_timeout.as_millis() / interval.as_millis().max(1);
-        client::Config {
-            preferred: Preferred {
-                key: algorithms.to_vec().into(),
-                host_key_certificates: certificates.into(),
-                kex: key_exchanges().into(),
-                cipher: CIPHERS.as_slice().into(),
-                ..Preferred::DEFAULT
-            },
-            window_size: WINDOW_BYTES,
-            keepalive_interval: Some(interval),
-            keepalive_max: usize::try_from(missed_keepalives).unwrap_or(1).max(1),
-            nodelay: true,
-            ..client::Config::default()
-        }
+        let mut config = client::Config::default();
+        config.preferred = Preferred {
+            key: algorithms.to_vec().into(),
+            host_key_certificates: certificates.into(),
+            kex: key_exchanges().into(),
+            cipher: CIPHERS.as_slice().into(),
+            ..Preferred::DEFAULT
+        };
+        config.window_size = WINDOW_BYTES;
+        config.keepalive_interval = Some(interval);
+        config.keepalive_max = usize::try_from(missed_keepalives).unwrap_or(1).max(1);
+        config.nodelay = true;
+        config
     }
 
     /// The algorithms of known keys first, then the others.

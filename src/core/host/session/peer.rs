@@ -118,6 +118,7 @@ impl Peer {
     }
 }
 
+#[expect(clippy::unused_async_trait_impl, reason = "russh declares the methods async")]
 impl client::Handler for Peer {
     type Error = russh::Error;
 

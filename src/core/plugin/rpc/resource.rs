@@ -125,7 +125,7 @@ async fn upgraded(
     let unreadable = |reason: String| -> Diagnostics {
         Diagnostic::error(format!("Cannot read the state of {}", request.type_name), reason).into()
     };
-    let raw = request.raw_state.as_ref().map(|raw| raw.json.as_slice()).unwrap_or_default();
+    let raw = request.raw_state.as_ref().map_or_default(|raw| raw.json.as_slice());
     if raw.is_empty() {
         return Err(unreadable("The state is in a format from before Terraform 0.12.".to_owned()));
     }
@@ -146,7 +146,7 @@ pub(super) fn upgrade_identity(
     request: &wire::upgrade_resource_identity::Request,
 ) -> wire::upgrade_resource_identity::Response {
     let upgraded = find(rpc, &request.type_name).and_then(|entry| {
-        let raw = request.raw_identity.as_ref().map(|raw| raw.json.as_slice()).unwrap_or_default();
+        let raw = request.raw_identity.as_ref().map_or_default(|raw| raw.json.as_slice());
         let unreadable = |reason: String| -> Diagnostics {
             Diagnostic::error("Cannot read the resource identity", reason).into()
         };

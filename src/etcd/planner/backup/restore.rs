@@ -155,8 +155,7 @@ impl RestoreConfig {
     pub fn check(&self) -> Diagnostics {
         let s3 = self.source.s3.or_default();
         let kms = self.source.kms_credentials.or_default();
-        let mut diagnostics =
-            self.source.s3.known().map(|s3| s3.place.errors()).unwrap_or_default();
+        let mut diagnostics = self.source.s3.known().map_or_default(|s3| s3.place.errors());
         // These are only warnings, because an existing configuration may have an invalid block that
         // it does not use.
         diagnostics.set_severity(model::Severity::Warning);

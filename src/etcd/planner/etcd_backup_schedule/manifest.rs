@@ -47,7 +47,7 @@ impl Manifest {
 
     /// The secrets of a host that no backup has verified yet.
     pub(super) fn unverified_on(host: &HostFacts) -> BTreeSet<SecretName> {
-        Self::on(host).map(|manifest| manifest.unverified.secrets).unwrap_or_default()
+        Self::on(host).map_or_default(|manifest| manifest.unverified.secrets)
     }
 
     /// Serializes the manifest.

@@ -185,7 +185,7 @@ fn member(desired: &Desired, observed: &Observed, key: &NodeKey) -> Member {
         zone: desired.zones.of_node(key).cloned(),
         client_url: desired.client_url(node),
         role,
-        version: etcd.map(|etcd| etcd.version.clone()).unwrap_or_default(),
+        version: etcd.map_or_default(|etcd| etcd.version.clone()),
         database_bytes: etcd.map_or(0, |etcd| etcd.database_size_bytes),
         up_since: (since_ms > 0).then_some(Timestamp(since_ms)),
     }

@@ -12,8 +12,8 @@ pub(super) fn refuse(view: &View, diagnostics: &mut Diagnostics) {
         (Common::NAME, prior.name.to_string(), desired.name.to_string()),
         (
             Config::INSTANCE,
-            prior.instance.as_ref().map(ToString::to_string).unwrap_or_default(),
-            desired.instance.as_ref().map(ToString::to_string).unwrap_or_default(),
+            prior.instance.as_ref().map_or_default(ToString::to_string),
+            desired.instance.as_ref().map_or_default(ToString::to_string),
         ),
         (
             Config::CERTIFICATE_DOMAIN,

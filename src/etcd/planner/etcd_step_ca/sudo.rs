@@ -69,6 +69,6 @@ mod tests {
         let (desired, mut before) = (read(&config()), read(&config()));
         before.may_issue.insert("k8s".to_owned(), vec!["ada".to_owned()]);
         assert_eq!(before.not_applied(&desired, &lost()).len(), 1);
-        assert!(desired.not_applied(&desired, &lost()).is_empty());
+        assert_eq!(desired.not_applied(&desired, &lost()).len(), 0);
     }
 }

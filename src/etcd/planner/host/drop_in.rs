@@ -38,7 +38,7 @@ pub(crate) fn overriding<'a>(unit: &'a UnitFact, file: Option<&FileFact>) -> Opt
 
 /// A suffix for a sentence about an unhealthy service, naming the drop-ins that may be the cause.
 pub(crate) fn cause_suffix(unit: Option<&UnitFact>) -> String {
-    let drop_ins = unit.map(own).unwrap_or_default();
+    let drop_ins = unit.map_or_default(own);
     if drop_ins.is_empty() {
         return String::new();
     }

@@ -150,7 +150,7 @@ mod tests {
         ]);
         let shared = host.files.get_mut("/opt/step/0.30.2").expect("a file");
         shared.owner = "etcd_cluster/other".to_owned();
-        assert!(problems(&host).is_empty());
+        assert_eq!(problems(&host).len(), 0);
     }
 
     #[test]

@@ -75,7 +75,7 @@ impl<D: OnHosts> Apply<D> {
     /// All hosts, except for the unreachable ones that the change can do without.
     pub fn hosts_to_lock(&self) -> BTreeMap<NodeKey, Fact<HostFacts>> {
         let View { before, desired, observed, .. } = &self.view;
-        let lost = before.as_ref().map(|before| desired.lost(before, observed)).unwrap_or_default();
+        let lost = before.as_ref().map_or_default(|before| desired.lost(before, observed));
         let mut hosts = observed.hosts.clone();
         hosts.retain(|key, fact| fact.known().is_some() || !lost.contains(key));
         hosts
@@ -90,7 +90,7 @@ impl<D: OnHosts> Apply<D> {
     /// The parts of the change that the steps have left out, given the facts after them.
     pub fn not_applied(&self, observed: &Observed) -> Vec<String> {
         let before = self.view.before.as_ref();
-        before.map(|before| before.not_applied(&self.view.desired, observed)).unwrap_or_default()
+        before.map_or_default(|before| before.not_applied(&self.view.desired, observed))
     }
 }
 

@@ -318,7 +318,7 @@ impl<D: OnHosts> View<D> {
 
     /// The ports that the resource has not used before, each with its attribute.
     pub fn new_ports(&self) -> Vec<(AttributeName, u16)> {
-        let former = self.before.as_ref().map(D::claimed_ports).unwrap_or_default();
+        let former = self.before.as_ref().map_or_default(D::claimed_ports);
         let mut ports = self.desired.claimed_ports();
         ports.retain(|(_, port)| former.iter().all(|(_, former)| former != port));
         ports
@@ -516,7 +516,7 @@ pub(crate) fn departures<D: OnHosts>(view: &View<D>) -> Vec<String> {
     let describe = |key: NodeKey| {
         let successor = view.desired.nodes().get(&key).map(|node| &node.host);
         let successor = successor.filter(|host| **host != before.nodes()[&key].host);
-        let replaced = successor.map(|host| format!(", which {host} replaces")).unwrap_or_default();
+        let replaced = successor.map_or_default(|host| format!(", which {host} replaces"));
         let is_unobserved = view.leaving_unobserved().contains_key(&key);
         let fallback = if is_unobserved { "; if it is still unreachable, forget it" } else { "" };
         let (what, label, note) = (D::WHAT, before.label(&key), D::DEPARTURE_NOTE);

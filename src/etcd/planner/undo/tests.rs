@@ -78,7 +78,7 @@ fn transactions_stay_within_the_limits_and_keep_every_key() {
     assert_eq!(shape(&deleted(3, 1_500_000), default), [[1], [1], [1]]);
     assert_eq!(shape(&deleted(5, 1), RequestLimits { operations: 2, ..default }), [[2, 2, 1]]);
     assert_eq!(shape(&deleted(5, 400), RequestLimits { bytes: 1000, ..default }), [[2, 2, 1]]);
-    assert!(shape(&deleted(0, 0), default).is_empty());
+    assert_eq!(shape(&deleted(0, 0), default).len(), 0);
 }
 
 #[test]

@@ -42,7 +42,7 @@ pub(crate) fn check(block: &Attr<TalosConfig>) -> Diagnostics {
 
 /// Warns if `ca_key` is not set, for a plan whose apply would sign a certificate.
 pub(crate) fn warn_without_key(block: &Attr<TalosConfig>) -> Diagnostics {
-    block.known().map(|config| config.missing_secrets().warning()).unwrap_or_default()
+    block.known().map_or_default(|config| config.missing_secrets().warning())
 }
 
 /// Takes a snapshot, and returns it with its warnings.

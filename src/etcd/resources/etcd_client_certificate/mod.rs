@@ -164,8 +164,7 @@ fn inherited_id(view: &View) -> Option<String> {
     let hosts = view.desired.nodes.keys().filter_map(|key| view.observed.host(key));
     let inherited = hosts.filter_map(|host| host.owner.as_ref()).find(|owner| {
         let values = import::recorded(&Config::schema(), &owner.id, &owner.manifest);
-        let handle =
-            values.map(|values| Config::of(&values).cluster.or_default()).unwrap_or_default();
+        let handle = values.map_or_default(|values| Config::of(&values).cluster.or_default());
         let is_scoped = cluster.client_name.split('.').next().is_some_and(is_scope);
         is_scoped
             && handle.client_name.known() == Some(&cluster.client_name)

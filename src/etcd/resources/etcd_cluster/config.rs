@@ -60,7 +60,7 @@ fn validate_partly(config: &Config, archives: &Archives) -> Diagnostics {
 
 #[cfg(test)]
 mod tests {
-    use model::{Attr, Model as _, Number, Value, field::Field as _};
+    use model::{Attr, Number, Value, field::Field as _};
     use planner::config::{issuer_handle::IssuerHandle, node::NodeConfig, nodes::Nodes};
 
     use super::*;

@@ -398,7 +398,7 @@ fn recent_steps(ledgers: &HostResults) -> Vec<String> {
     let lines = ledgers.values().flatten().flat_map(|host| &host.log);
     let step = |line: &String| {
         let line: serde_json::Value = serde_json::from_str(line).ok()?;
-        let field = |name: &str| line[name].as_str().map(host::sanitize).unwrap_or_default();
+        let field = |name: &str| line[name].as_str().map_or_default(host::sanitize);
         (line["call"] == STEP_CALL).then(|| ["time", "owner", "subject"].map(field))
     };
     let mut steps: Vec<_> = lines.filter_map(step).collect();

@@ -163,8 +163,7 @@ impl CaWork<'_> {
     async fn install(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let machine = lock_ignoring_poison(&self.last_observed)
             .host(key)
-            .map(|host| host.architecture.clone())
-            .unwrap_or_default();
+            .map_or_default(|host| host.architecture.clone());
         let installation = binaries::Installation {
             owner: &self.desired.owner(),
             id: &self.desired.id,
@@ -244,7 +243,7 @@ impl CaWork<'_> {
             previous_unit: desired.previous_unit.clone().unwrap_or_default(),
             has_parent: desired.origin.parent_root.is_some(),
             import: if is_copy { None } else { origin::import(desired, self.job.config) },
-            signed_intermediate_pem: signed.map(|signed| signed.pem.clone()).unwrap_or_default(),
+            signed_intermediate_pem: signed.map_or_default(|signed| signed.pem.clone()),
         };
         let response = self.hosts.call(key, "InitialiseCa", rpc!(initialise_ca, request)).await?;
         Ok(ensured(response.outcome()))

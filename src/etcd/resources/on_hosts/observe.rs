@@ -118,7 +118,7 @@ pub(crate) fn warn_unobserved<D: OnHosts>(
             let impact = view.desired.diagnose(&view.observed).impacts.remove(key);
             let warning =
                 lock_ignoring_poison(&hosts.context().dead_hosts).warn(&what, host, why, impact);
-            let hint = error.map(|error| sentence(&error.hint())).unwrap_or_default();
+            let hint = error.map_or_default(|error| sentence(&error.hint()));
             warnings
                 .extend(warning.map(|one| (host, one.at(NODES.key(key.as_str())).with_hint(hint))));
             continue;

@@ -160,7 +160,7 @@ pub(crate) async fn obtain(
         lifetime_seconds: order.lifetime_s,
         consumer: Some(order.consumer),
         is_short_lived: holding.is_some() && !order.issuer.keeps_serials,
-        serial: holding.map(|holding| holding.serial.to_string()).unwrap_or_default(),
+        serial: holding.map_or_default(|holding| holding.serial.to_string()),
         ..SignRequest::default()
     };
     let name = &order.issuer.name;

@@ -243,7 +243,7 @@ impl<'a> Route<'a> {
         };
         let Recompression { stream, task } = recompress::start(self.archive().await?, dictionary)?;
         let header = InstallHeader {
-            share_on: self.address.map(|ip| ip.to_string()).unwrap_or_default(),
+            share_on: self.address.map_or_default(|ip| ip.to_string()),
             ..self.recompressed_header(step, String::new())
         };
         let response = self.call(header, stream).await;

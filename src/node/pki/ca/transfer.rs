@@ -197,7 +197,7 @@ fn check(directory: &str, files: &Files, fingerprint: &str) -> Result<(), Failed
         Failed::new(Kind::ChecksumMismatch, directory, message)
     };
     let text = |name: &str| {
-        let content = files.get(name).map(Secret::expose).unwrap_or_default();
+        let content = files.get(name).map_or_default(Secret::expose);
         std::str::from_utf8(content).unwrap_or_default()
     };
     let root = x509::first_in_pem(text(ROOT))
@@ -208,7 +208,7 @@ fn check(directory: &str, files: &Files, fingerprint: &str) -> Result<(), Failed
         return Err(refused(why));
     }
     x509::verify_chain(text(INTERMEDIATE).as_bytes(), &root).map_err(refused)?;
-    let parts = |name: &str| files.get(name).map(Secret::expose).unwrap_or_default();
+    let parts = |name: &str| files.get(name).map_or_default(Secret::expose);
     let test_pair = |pair: &Pair| {
         let certificate = text(pair.certificate);
         signs(pair, certificate, parts(pair.key), parts(pair.password))

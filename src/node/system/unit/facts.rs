@@ -130,8 +130,7 @@ fn has_other_arguments(fact: &UnitFact) -> Option<bool> {
 /// The user of a process; empty if it has exited.
 fn runs_as(pid: u32) -> String {
     fs::metadata(format!("/proc/{pid}"))
-        .map(|process| account::user_name(&Root::host(), process.uid()))
-        .unwrap_or_default()
+        .map_or_default(|process| account::user_name(&Root::host(), process.uid()))
 }
 
 /// Extracts the command line from `ExecStart={ path=/bin/a ; argv[]=/bin/a -b ; ignore_errors=no ;
@@ -148,7 +147,7 @@ fn executable(pid: u32) -> (String, String) {
         return Default::default();
     }
     let link = format!("/proc/{pid}/exe");
-    let path = fs::read_link(&link).map(|path| path.display().to_string()).unwrap_or_default();
+    let path = fs::read_link(&link).map_or_default(|path| path.display().to_string());
     if is_manager(&path) {
         return Default::default();
     }

@@ -79,7 +79,7 @@ pub(super) fn shows_stall(errors: &str) -> bool {
 pub(super) fn setup_failure(log: &str) -> String {
     let lines: Vec<&str> = log.lines().collect();
     let step = lines.iter().rposition(|line| line.contains("Failed at step "));
-    step.map(|step| lines[step.saturating_sub(1)..=step].join("\n")).unwrap_or_default()
+    step.map_or_default(|step| lines[step.saturating_sub(1)..=step].join("\n"))
 }
 
 /// The last distinct lines, at most `limit`.

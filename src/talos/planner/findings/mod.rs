@@ -94,7 +94,7 @@ fn describe_other_build(place: &str, has: &Bytes, expected: Option<&Bytes>) -> S
     format!(
         "{place} is a different build of the image (SHA-256 {}… instead of {}…)",
         short(has),
-        expected.map(short).unwrap_or_default()
+        expected.map_or_default(short)
     )
 }
 

@@ -121,7 +121,7 @@ fn other_build_error(place: &Tagged, actual: &ObservedTag, bytes: Option<&Bytes>
              this build, delete the tag from the registry or use another repository.",
             actual.digest,
             actual.sha256.as_deref().unwrap_or_default(),
-            bytes.map(|bytes| &*bytes.sha256).unwrap_or_default()
+            bytes.map_or_default(|bytes| &*bytes.sha256)
         ),
     )
 }

@@ -48,8 +48,7 @@ pub(super) fn installer(
     let platform = config.platform.as_deref().unwrap_or(&variant.platform);
     if Platform::find(platform).is_none() {
         let near = nearest(platform, PLATFORMS.iter().map(|known| known.name))
-            .map(|near| format!(" Did you mean \"{near}\"?"))
-            .unwrap_or_default();
+            .map_or_default(|near| format!(" Did you mean \"{near}\"?"));
         diagnostics.error(
             Config::INSTALLER.member(InstallerConfig::PLATFORM),
             "Invalid platform",

@@ -54,7 +54,7 @@ impl Desired {
         let targets = targets(&common.proxmox, diagnostics);
         let variant = variant?;
         let format = format?;
-        let short = source.as_ref().map(short_id).unwrap_or_default();
+        let short = source.as_ref().map_or_default(short_id);
         let file_name = file_name(common.file_name.as_deref(), format, diagnostics)
             .unwrap_or_else(|| variant.file_name(&short, format));
         let installer = match config.installer.known() {
@@ -98,8 +98,7 @@ fn one_of<'a>(
     let found = known.iter().copied().find(|known| *known == text);
     if found.is_none() {
         let near = nearest(text, known.iter().copied())
-            .map(|near| format!(" Did you mean \"{near}\"?"))
-            .unwrap_or_default();
+            .map_or_default(|near| format!(" Did you mean \"{near}\"?"));
         diagnostics.error(
             attribute,
             format!("Invalid {attribute}"),

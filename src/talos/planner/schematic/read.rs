@@ -234,8 +234,7 @@ impl Reader {
         found.unwrap_or_else(|| {
             let all: Vec<&str> = all.iter().map(|word| name(*word)).collect();
             let near = nearest(text, all.iter().copied())
-                .map(|near| format!(" (did you mean {near}?)"))
-                .unwrap_or_default();
+                .map_or_default(|near| format!(" (did you mean {near}?)"));
             self.errors.push(
                 node.error_here(format!("\"{text}\" is not one of {}{near}", all.join(", "))),
             );

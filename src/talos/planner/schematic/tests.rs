@@ -246,7 +246,7 @@ fn rejects_an_alias_bomb() {
     let yaml: String = std::iter::once(first).chain(levels).collect();
     assert!(errors(&yaml).contains("too large"));
     let deep = format!("overlay: {{options: {{a: {}x{}}}}}", "[".repeat(100), "]".repeat(100));
-    assert!(!errors(&deep).is_empty());
+    assert_ne!(errors(&deep).len(), 0);
 }
 
 #[test]
@@ -257,7 +257,7 @@ fn extension_order_changes_the_id_and_options_are_sorted() {
     };
     assert_ne!(id("siderolabs/a, siderolabs/b"), id("siderolabs/b, siderolabs/a"));
     let options = Schematic::parse("overlay: {image: i, name: n, options: {c10: 1, c2: 2, b: 3}}");
-    let canonical = options.map(|schematic| schematic.canonical()).unwrap_or_default();
+    let canonical = options.map_or_default(|schematic| schematic.canonical());
     let order: Vec<usize> =
         ["b:", "c2:", "c10:"].iter().filter_map(|key| canonical.find(key)).collect();
     assert!(order.len() == 3 && order.is_sorted(), "{canonical}");

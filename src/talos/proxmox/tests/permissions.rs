@@ -41,9 +41,9 @@ async fn accepts_root_and_the_legacy_privileges() -> Outcome {
         ..Spec::default()
     });
     let old = client_with_token(&server, "old@pve!main=secret");
-    assert!(old.missing("pve01", "local", &[Action::Download]).await?.is_empty());
+    assert_eq!(old.missing("pve01", "local", &[Action::Download]).await?, []);
     let server = crate::support::server();
-    assert!(client(&server).missing("pve01", "local", &ALL).await?.is_empty());
+    assert_eq!(client(&server).missing("pve01", "local", &ALL).await?, []);
     Ok(())
 }
 

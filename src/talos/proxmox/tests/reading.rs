@@ -46,7 +46,7 @@ async fn lists_files_of_one_kind_or_all() -> Outcome {
     let isos = client.list("pve01", "local", Some(ContentKind::Iso)).await?;
     assert_eq!(isos.len(), 1);
     assert_eq!((isos[0].size_bytes, isos[0].format.as_str()), (3, "iso"));
-    assert!(client.list("pve02", "local", None).await?.is_empty());
+    assert_eq!(client.list("pve02", "local", None).await?, []);
     Ok(())
 }
 

@@ -41,7 +41,7 @@ async fn reports_the_actual_fingerprint_and_does_not_retry() {
     );
     assert!(describe(&error).contains(server.fingerprint("pve01")));
     assert!(!error.is_transient());
-    assert!(server.calls().is_empty());
+    assert_eq!(server.calls(), []);
 }
 
 #[tokio::test]

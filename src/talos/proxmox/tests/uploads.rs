@@ -59,7 +59,7 @@ async fn rejects_an_invalid_name_without_a_request() {
         .await
         .expect_err("it is no boot image");
     assert!(matches!(error.kind(), ErrorKind::Name { .. }), "{}", describe(&error));
-    assert!(server.calls().is_empty());
+    assert_eq!(server.calls(), []);
 }
 
 #[tokio::test]

@@ -142,7 +142,7 @@ mod tests {
             found(&all),
             ["/d/config.json", "/a.json", "/r/containers/auth.json", "/c/containers/auth.json"]
         );
-        assert!(found(&[]).is_empty());
+        assert_eq!(found(&[]), [""; 0]);
     }
 
     #[tokio::test]

@@ -69,10 +69,7 @@ impl Host {
     }
 
     pub(crate) fn revoked(&self) -> BTreeSet<Serial> {
-        self.files
-            .get(names::REVOKED)
-            .map(|file| revocation::parse(&file.content))
-            .unwrap_or_default()
+        self.files.get(names::REVOKED).map_or_default(|file| revocation::parse(&file.content))
     }
 }
 

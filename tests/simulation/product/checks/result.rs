@@ -47,8 +47,7 @@ fn check(world: &World, user: &User) -> Result<(), String> {
         world.hosts[key]
             .files
             .get(names::REVOKED)
-            .map(|file| formats::pki::revocation::parse(&file.content))
-            .unwrap_or_default()
+            .map_or_default(|file| formats::pki::revocation::parse(&file.content))
     };
     for key in members.keys() {
         world.check_member(key)?;

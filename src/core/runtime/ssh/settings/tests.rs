@@ -125,7 +125,7 @@ fn follows_proxy_jump_chains_to_the_proxy_command_of_the_first_hop() {
 
     let block = Connection { proxy_command: "own %h".into(), ..Connection::default() };
     let found = target(config, &block, &node("db")).expect("a target");
-    assert!(chain(&found).is_empty());
+    assert_eq!(chain(&found), [""; 0]);
     assert_eq!(found.profile.proxy_command.as_deref(), Some("own %h"));
 }
 

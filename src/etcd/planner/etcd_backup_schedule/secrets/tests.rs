@@ -55,8 +55,7 @@ fn host<'a>(view: &'a mut View, node: &str) -> &'a mut HostFacts {
 fn lacks(config: &Config, view: &View) -> String {
     let refusal = require(config, view, &updates(view)).err();
     refusal
-        .map(|diagnostic| diagnostic.cause)
-        .unwrap_or_default()
+        .map_or_default(|diagnostic| diagnostic.cause)
         .replace(" The stored secrets were not changed.", "")
 }
 

@@ -287,7 +287,7 @@ fn in_data_directory(
     let Some(manifest) = manifest.filter(|_| !is_unmanaged) else {
         let is_own = is_vacant(state, host)
             && database.is_some_and(|fact| has_own_members(state, key, fact));
-        let members = database.map(|fact| members_suffix(fact, is_own)).unwrap_or_default();
+        let members = database.map_or_default(|fact| members_suffix(fact, is_own));
         copy.place = Place::Directory { key: key.clone(), is_own };
         copy.label = format!("{path} on {node}, unverified{members}");
         return copy;

@@ -180,7 +180,7 @@ impl<'a> Expected<'a> {
     /// The mark of the configured restore.
     fn restored(&self) -> Note {
         let restore = self.desired.restore.as_ref();
-        let from = restore.map(|restore| restore.from.clone()).unwrap_or_default();
+        let from = restore.map_or_default(|restore| restore.from.clone());
         Note::Restored(Restored { is_done: true, ..Restored::begin(restore, from, 0) })
     }
 

@@ -278,7 +278,7 @@ fn unit_conflict(
     origin: &Origin,
 ) -> Option<(String, String)> {
     let unit = host.units.get(&names::unit(&desired.name, key));
-    if let Some(drop_in) = unit.map(drop_in::own).unwrap_or_default().first() {
+    if let Some(drop_in) = unit.map_or_default(drop_in::own).first() {
         let hint = format!("Remove {drop_in}, and plan again.");
         return Some((
             format!(

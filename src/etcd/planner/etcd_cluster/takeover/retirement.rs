@@ -100,7 +100,7 @@ mod tests {
             });
             let mut diagnostics = Diagnostics::default();
             warn_of_last_backup(&ClusterState::new(&desired, &facts), &mut diagnostics);
-            diagnostics.0.pop().map(|diagnostic| diagnostic.detail()).unwrap_or_default()
+            diagnostics.0.pop().map_or_default(|diagnostic| diagnostic.detail())
         };
         assert!(warns(&["1", "2"], false).contains("No other backup job"));
         assert!(warns(&["1"], false).contains("may serve other clusters: \"2: backup.timer\""));

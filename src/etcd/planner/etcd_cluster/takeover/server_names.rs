@@ -74,7 +74,7 @@ mod tests {
         let observed = Observed::of([(key("1"), Fact::Known(host))].into());
         let mut diagnostics = Diagnostics::default();
         warn(&before, &ClusterState::new(&before, &observed), &mut diagnostics);
-        assert!(diagnostics.0.is_empty());
+        assert_eq!(diagnostics.0.len(), 0);
         warn(&before, &ClusterState::new(&after, &observed), &mut diagnostics);
         let detail = &diagnostics.0[0].detail();
         assert!(detail.contains("(10.0.1.11): lost, 10.9.9.9\nHint"), "{detail}");

@@ -81,7 +81,7 @@ fn a_previous_unit_that_returns_is_drift_unless_it_runs_another_ca() {
 fn refuses_a_takeover_that_would_break_clients() {
     let found = || observation_of(with_previous(bare(), b"root"));
     let mut config = adopting(config());
-    assert!(errors(&config, found()).is_empty());
+    assert_eq!(errors(&config, found()).len(), 0);
     let mut unsupported = with_previous(bare(), b"root");
     let ca = unsupported.ca.as_mut().and_then(|ca| ca.previous.as_mut());
     ca.expect("a CA").obstacle = "its setting kms is not supported".to_owned();
@@ -96,12 +96,12 @@ fn refuses_a_takeover_that_would_break_clients() {
 fn a_standby_may_have_another_ca_only_while_that_is_disabled() {
     let with_standby =
         |standby| errors(&adopting(two()), pair(with_previous(bare(), b"root"), standby));
-    assert!(with_standby(with_previous(bare(), b"root")).is_empty());
+    assert_eq!(with_standby(with_previous(bare(), b"root")).len(), 0);
     let mut other = with_previous(bare(), b"else");
     assert_eq!(with_standby(other.clone()), ["nodes.2.host"]);
     other.units.clear();
     other.ports.clear();
-    assert!(with_standby(other).is_empty());
+    assert_eq!(with_standby(other).len(), 0);
 }
 
 #[test]

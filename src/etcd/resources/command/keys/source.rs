@@ -174,7 +174,7 @@ fn schedule<'a>(
         format!(
             "the state has no backup schedule{} of cluster {}. If another state has it, pass both \
              with --state",
-            name.map(|name| format!(" {name}")).unwrap_or_default(),
+            name.map_or_default(|name| format!(" {name}")),
             cluster.name
         )
     })

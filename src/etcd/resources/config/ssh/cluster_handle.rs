@@ -61,7 +61,7 @@ pub(super) fn nodes(handle: &Attr<ClusterHandle>) -> Nodes {
         let address = handle.members.entry(&key)?.or_default().address.decided()?;
         let is_implied =
             node.host.parse::<IpAddr>().is_ok() && address.as_ref() == Some(&node.host);
-        let login = handle.ssh.known()?.get(&key).map(Attr::or_default).unwrap_or_default();
+        let login = handle.ssh.known()?.get(&key).map_or_default(Attr::or_default);
         let node = NodeConfig {
             address: if is_implied { None } else { address },
             port: login.port.decided()?,

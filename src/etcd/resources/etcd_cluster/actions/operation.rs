@@ -127,7 +127,7 @@ impl OperationAction {
         let mut found = Diagnostics::new();
         let read = config::read(cluster, &context.archives, &mut found);
         let before = read.desired.ok_or_else(|| found.errors())?;
-        let ca_nodes = read.issuer.map(|handle| handle.nodes).unwrap_or_default();
+        let ca_nodes = read.issuer.map_or_default(|handle| handle.nodes);
         ssh::enforce_pinned_host_keys(
             &context.logins,
             &cluster.common.nodes,

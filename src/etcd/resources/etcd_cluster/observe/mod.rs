@@ -299,8 +299,7 @@ pub(crate) fn member(desired: &Desired, key: &NodeKey) -> EtcdQuery {
             .change
             .former_places
             .get(key)
-            .map(|former| former.endpoint.clone())
-            .unwrap_or_default(),
+            .map_or_default(|former| former.endpoint.clone()),
         ..EtcdQuery::default()
     }
 }

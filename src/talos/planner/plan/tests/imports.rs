@@ -29,7 +29,7 @@ fn an_imported_file_is_owned_without_an_upload() {
     let steps = world.run(&desired);
     assert!(steps.contains("adopt ") && !steps.contains("upload "), "{steps}");
     assert_eq!(world.describe(&desired), "status: ready");
-    assert!(world.recorded.imported.is_empty());
+    assert_eq!(world.recorded.imported.len(), 0);
     assert_eq!(plan_removal(&world.observe(&desired)).len(), 1);
 }
 

@@ -79,7 +79,7 @@ fn drift_sentences_do_not_change_over_time() {
         host.units.values_mut().for_each(|unit| unit.active_since_ms += 1);
     }
     let drift = sentences(&desired, &one);
-    assert!(!drift.is_empty());
+    assert_ne!(drift.len(), 0);
     assert_eq!(drift, sentences(&desired, &other));
 }
 

@@ -261,7 +261,7 @@ mod tests {
     fn no_member_is_stopped_for_a_restore_while_a_port_is_taken() {
         let desired = configuration(Some("now"));
         let mut facts = observed(&desired);
-        assert!(!plan(&desired, &facts).steps.is_empty());
+        assert_ne!(plan(&desired, &facts).steps.len(), 0);
         host_mut(&mut facts, "2").port_conflicts = vec![crate::observation::facts::PortConflict {
             service: "etcd.service".to_owned(),
             held_address: Some("10.0.1.12:2379".to_owned()),
@@ -300,7 +300,7 @@ mod tests {
         let restore = desired.restore.as_mut().expect("it");
         restore.from = "member:3".to_owned();
         let facts = observed(&desired);
-        assert!(!plan(&desired, &facts).blocked.is_empty());
+        assert_ne!(plan(&desired, &facts).blocked.len(), 0);
         let desired = desired.clone().with_previous(&desired);
         assert_eq!(plan(&desired, &facts), Plan::default());
     }

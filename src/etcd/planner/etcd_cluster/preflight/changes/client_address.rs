@@ -22,7 +22,7 @@ pub(crate) fn announce(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diag
     let desired = &view.desired;
     let name = &desired.name;
     let port = desired.client_port;
-    let before = view.before.as_ref().map(|before| before.client_address).unwrap_or_default();
+    let before = view.before.as_ref().map_or_default(|before| before.client_address);
     let has_new_port = view.before.as_ref().is_some_and(|before| before.client_port != port);
     match (before, desired.client_address) {
         (was, ClientAddress::All) if was == ClientAddress::Node || has_new_port => diagnostics

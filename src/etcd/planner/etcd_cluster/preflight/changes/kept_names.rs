@@ -97,7 +97,7 @@ impl Move {
 /// A stale record is only a warning, because the same apply may still change it.
 pub(crate) fn check_plan(view: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let (desired, kept) = (&view.desired, kept(view));
-    let moving = view.before.as_ref().map(|before| moves(before, desired)).unwrap_or_default();
+    let moving = view.before.as_ref().map_or_default(|before| moves(before, desired));
     if moving.len() > 1 && kept.iter().any(|one| view.known.is_healthy(&one.key)) {
         // No member can be added while a dead one is listed.
         let first = moving.iter().find(|key| !view.known.is_healthy(key)).unwrap_or(&kept[0].key);

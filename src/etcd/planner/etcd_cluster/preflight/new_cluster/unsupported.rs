@@ -24,7 +24,7 @@ const FIRST_WITH_HOSTNAME_LIST: Version = Version::new(3, 5, 15);
 pub(crate) fn check_settings(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let before = view.before.as_ref();
     let desired = &view.desired;
-    let existing = before.map(faults).unwrap_or_default().0;
+    let existing = before.map_or_default(faults).0;
     let leaves_takeover = before.is_some_and(|before| before.trust == Trust::PreviousTool)
         && desired.trust == Trust::Issuer;
     if leaves_takeover && desired.version < FIRST_WITH_HOSTNAME_LIST {

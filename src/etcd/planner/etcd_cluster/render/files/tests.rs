@@ -1,5 +1,3 @@
-use std::fmt::Write as _;
-
 use expect_test::{ExpectFile, expect_file};
 use formats::etcd::configuration::Configuration;
 

@@ -467,7 +467,7 @@ fn warns_about_a_kept_certificate_that_expires_soon() {
         let path = "/etc/etcd/ssl/etcd-k8s-1-kept-server.crt".to_owned();
         host.certificates.insert(path, fact);
         let found = expiring_certificates(&ClusterState::new(&kept, &observed));
-        found.map(|problem| problem.sentence).unwrap_or_default()
+        found.map_or_default(|problem| problem.sentence)
     };
     assert_eq!(diagnostics(31), "");
     assert_eq!(diagnostics(12), "certificates of the previous tool expire in 12 days");

@@ -16,11 +16,11 @@ fn a_rollback_is_refused_once_a_member_has_converged() {
     for node in ["1", "2", "3"] {
         prepare(&adopted, &mut facts, node);
     }
-    assert!(destroy(&adopted, &facts).is_empty());
+    assert_eq!(destroy(&adopted, &facts).len(), 0);
     take(&adopted, &mut facts, "1");
     assert_eq!(destroy(&adopted, &facts), [true]);
     assert_eq!(destroy(&converging, &facts), [false]);
-    assert!(destroy(&desired(3), &facts).is_empty());
+    assert_eq!(destroy(&desired(3), &facts).len(), 0);
     lose(&mut facts, "3");
     assert_eq!(destroy(&adopted, &facts), [false]);
 }
@@ -30,7 +30,7 @@ fn a_destroy_after_the_cutover_says_that_it_is_no_rollback() {
     let mut joined = desired(3);
     let facts = observed(&joined);
     joined.migration.endpoints = vec!["https://10.0.9.1:2379".to_owned()];
-    assert!(destroy(&joined, &facts).is_empty());
+    assert_eq!(destroy(&joined, &facts).len(), 0);
     joined.migration.are_clients_moved = true;
     assert_eq!(destroy(&joined, &facts), [false]);
 }

@@ -265,16 +265,16 @@ fn a_learner_that_lost_its_data_is_replaced_too() {
 fn a_node_without_data_is_observed_a_second_time() {
     let desired = desired(3);
     let mut facts = observed(&desired);
-    assert!(without_data(&ClusterState::new(&desired, &facts)).is_empty());
+    assert_eq!(without_data(&ClusterState::new(&desired, &facts)).len(), 0);
     // The member is listed by name but has no files, so it may have started between two
     // observations.
     lose_data(&desired, &mut facts, "2");
     learner(&mut facts, "2", true);
     assert_eq!(without_data(&ClusterState::new(&desired, &facts)), [&key("2")]);
     learner(&mut facts, "2", false);
-    assert!(without_data(&ClusterState::new(&desired, &facts)).is_empty());
+    assert_eq!(without_data(&ClusterState::new(&desired, &facts)).len(), 0);
     lose(&mut facts, "2");
-    assert!(without_data(&ClusterState::new(&desired, &facts)).is_empty());
+    assert_eq!(without_data(&ClusterState::new(&desired, &facts)).len(), 0);
 }
 
 #[test]

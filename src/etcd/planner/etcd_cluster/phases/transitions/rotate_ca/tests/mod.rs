@@ -296,7 +296,7 @@ fn no_certificate_is_requested_from_a_lost_ca() {
         }
     }
     let steps = plan_without_ca(stage, &facts).steps;
-    assert!(!steps.is_empty());
+    assert_ne!(steps.len(), 0);
     let issues = |step: &&Step| matches!(step, Step::IssueCertificate { .. });
     assert_eq!(steps.iter().find(issues), None);
 }
