@@ -60,7 +60,7 @@ struct OlderCa {
 
 impl OlderCa {
     fn new() -> Result<Self, Box<dyn Error>> {
-        let key = KeyPair::generate()?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::DigitalSignature];
@@ -71,7 +71,7 @@ impl OlderCa {
 
     /// A certificate for a host and its key, as text.
     fn issue(&self, host: &Host) -> Result<[String; 2], Box<dyn Error>> {
-        let key = KeyPair::generate()?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let names = [host.address().to_string(), "127.0.0.1".to_owned()];
         let mut params = CertificateParams::new(names)?;
         params.distinguished_name.push(DnType::CommonName, "member");

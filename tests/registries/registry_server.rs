@@ -169,10 +169,10 @@ fn configuration(
 fn certificate(directory: &TempDir) -> String {
     let mut ca = rcgen::CertificateParams::new(Vec::new()).expect("no names are fine");
     ca.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
-    let ca_key = rcgen::KeyPair::generate().expect("a key");
+    let ca_key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
     let ca_certificate = ca.self_signed(&ca_key).expect("a certificate");
     let issuer = rcgen::Issuer::new(ca, ca_key);
-    let key = rcgen::KeyPair::generate().expect("a key");
+    let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
     let names = vec!["127.0.0.2".to_owned()];
     let leaf = rcgen::CertificateParams::new(names)
         .and_then(|leaf| leaf.signed_by(&key, &issuer))

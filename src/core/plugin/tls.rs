@@ -49,7 +49,7 @@ pub(crate) fn configure(client_pem: &str) -> Result<(ServerConfig, String), Erro
 /// A certificate that Go's verifier accepts: currently valid, for server authentication, with the
 /// name that Core dials.
 fn self_signed() -> Result<(CertificateDer<'static>, KeyPair), rcgen::Error> {
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let mut params = CertificateParams::new(["localhost".to_owned()])?;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];

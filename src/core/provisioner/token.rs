@@ -155,7 +155,7 @@ mod tests {
 
     #[test]
     fn a_token_is_signed_by_the_key_that_ca_json_names() {
-        let key = KeyPair::generate().expect("a key");
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         let sans = ["k8s.peer.etcd.internal".to_owned()];
         let grant = Grant {
             provisioner: "etcd-provisioner",
@@ -190,7 +190,7 @@ mod tests {
 
     #[test]
     fn an_external_key_keeps_its_key_id() {
-        let key = KeyPair::generate().expect("a key");
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         let mut jwk = jwk(&key);
         // Extract the private scalar from the SEC 1 structure inside PKCS #8.
         let der = key.serialize_der();

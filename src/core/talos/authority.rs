@@ -45,7 +45,8 @@ impl Authority {
 
     /// A client for one snapshot, whose key exists only in memory.
     pub fn client(&self) -> Result<Api, Error> {
-        let key = KeyPair::generate().map_err(|_| Error::Credentials("generating a key failed"))?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
+            .map_err(|_| Error::Credentials("generating a key failed"))?;
         let certificate = self.issue(&key, Duration::DAY)?;
         let root = pem::encode(pem::CERTIFICATE, &self.root);
         Api::new(root.as_bytes(), certificate.as_bytes(), key.serialize_pem().as_bytes())
@@ -84,7 +85,9 @@ mod tests {
     fn a_host_that_requests_another_role_gets_only_that_of_backups() {
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::OrganizationName, "os:admin");
-        let request = params.serialize_request(&KeyPair::generate().expect("a key"));
+        let request = params.serialize_request(
+            &KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key"),
+        );
         let (request, (root, key)) = (request.and_then(|csr| csr.pem()).expect("a request"), ca());
         let signed = Authority::new(&root, &key).and_then(|ca| ca.sign(&request)).expect("signed");
         let der = pem::first(pem::CERTIFICATE, signed).expect("PEM");

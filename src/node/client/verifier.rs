@@ -67,7 +67,8 @@ mod tests {
             &[(); 2].map(|()| rcgen::generate_simple_self_signed([]).expect("a pair"));
         let mut params = rcgen::CertificateParams::default();
         params.not_after = rcgen::date_time_ymd(2020, 1, 1);
-        let signing_key = rcgen::KeyPair::generate().expect("a key");
+        let signing_key =
+            rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         let expired =
             Pair { cert: params.self_signed(&signing_key).expect("a certificate"), signing_key };
         for version in rustls::ALL_VERSIONS {

@@ -150,7 +150,8 @@ fn sign(cluster: &Name, serials: &BTreeSet<Serial>) -> Result<Vec<u8>, rcgen::Er
         revoked_certs: serials.iter().map(entry).collect(),
         key_identifier_method: KeyIdMethod::Sha256,
     };
-    let crl = params.signed_by(&Issuer::new(issuer, KeyPair::generate()?))?;
+    let crl = params
+        .signed_by(&Issuer::new(issuer, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?))?;
     Ok(crl.der().to_vec())
 }
 

@@ -44,7 +44,7 @@ mod tests {
 
     #[test]
     fn fingerprints_the_served_certificate() {
-        let key = KeyPair::generate().expect("a key");
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         let certificate = CertificateParams::default().self_signed(&key);
         let certificate = certificate.expect("a certificate").der().clone();
         let expected = digest::bytes(&certificate);

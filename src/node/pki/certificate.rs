@@ -99,7 +99,7 @@ fn key(
             return Ok((key, Outcome::NotNeeded));
         }
     }
-    let key = KeyPair::generate().map_err(|error| {
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(|error| {
         Failed::internal(&request.key_path, format!("generating the private key failed: {error}"))
     })?;
     let pem = Secret::new(key.serialize_pem());
@@ -229,7 +229,7 @@ mod tests {
     }
 
     fn ca() -> Ca {
-        let key = KeyPair::generate().expect("a key");
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let certificate = params.self_signed(&key).expect("a certificate");

@@ -203,16 +203,16 @@ mod tests {
 
     #[test]
     fn only_the_provisioner_key_determines_the_roots() {
-        let key = KeyPair::generate().expect("a key");
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         let copy = KeyPair::from_pem(&key.serialize_pem()).expect("a key");
-        let other = KeyPair::generate().expect("a key");
+        let other = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         assert_eq!(provisioners(&key), provisioners(&copy));
         assert_ne!(provisioners(&key), provisioners(&other));
     }
 
     #[test]
     fn a_credential_is_valid_for_the_lowest_limit_that_fits() {
-        let key = KeyPair::generate().expect("a key");
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         let provisioner = |lifetime_s| {
             let names = CertificateParams::default();
             let entitlement = Entitlement { names, serial: 7.into(), lifetime_s };

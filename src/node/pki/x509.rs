@@ -226,7 +226,7 @@ mod tests {
 
     #[test]
     fn an_expired_cross_signature_does_not_count_under_the_self_signed_root() {
-        let key = KeyPair::generate().expect("a key");
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         let until = |year| {
             let mut params = CertificateParams::default();
             params.not_after = rcgen::date_time_ymd(year, 1, 1);
@@ -243,7 +243,7 @@ mod tests {
 
     /// A CA certificate and its issuer.
     fn authority(above: Option<&Issuer<'_, KeyPair>>) -> (String, Issuer<'static, KeyPair>) {
-        let key = KeyPair::generate().expect("a key");
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let certificate = match above {
@@ -255,7 +255,7 @@ mod tests {
     }
 
     fn leaf(issuer: &Issuer<'_, KeyPair>) -> String {
-        let key = KeyPair::generate().expect("a key");
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         let leaf = CertificateParams::default().signed_by(&key, issuer);
         leaf.expect("a leaf").pem()
     }

@@ -159,7 +159,7 @@ impl EphemeralCertificate {
 
 /// Generates a key and its PEM-encoded certificate signing request.
 fn new_key(common_name: &str, dns_name: &str) -> Result<(KeyPair, String), rcgen::Error> {
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let mut params = CertificateParams::new([dns_name.to_owned()])?;
     params.distinguished_name = DistinguishedName::new();
     if !common_name.is_empty() {

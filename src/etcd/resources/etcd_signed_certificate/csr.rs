@@ -43,7 +43,7 @@ mod tests {
 
     #[test]
     fn accepts_only_an_intact_request_without_a_key() {
-        let key = KeyPair::generate().expect("a key");
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         let request = CertificateParams::default().serialize_request(&key);
         let mut der = request.expect("a request").der().to_vec();
         let good = pem::encode(pem::REQUEST, &der);

@@ -120,7 +120,7 @@ fn read(root: &Root, import: &CaImport) -> Result<(Secret, Secret), Failed> {
 }
 
 fn generated(name: &str, hours: u32) -> Result<Material, Box<dyn Error>> {
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     // Most CAs derive the key ID this way (RFC 5280, section 4.2.1.2).
     let key_id = digest(&SHA1_FOR_LEGACY_USE_ONLY, key.der_bytes());
     let mut params = root_params(key_id.as_ref(), hours)?;

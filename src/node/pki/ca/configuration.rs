@@ -256,7 +256,7 @@ mod tests {
 
     #[test]
     fn round_trips_and_publishes_no_private_key() {
-        let key = KeyPair::generate().expect("a key");
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         let text = rendered(&request(), &key);
         assert!(
             !text.contains("encryptedKey") && !text.contains("\"d\":") && !text.contains("\"db\"")
@@ -269,7 +269,12 @@ mod tests {
         assert!(configuration.check_lifetime(3600).is_ok());
         assert!(configuration.check_lifetime(3599).is_err());
         assert_eq!(configuration.provisioner(&key), Some("etcd-provisioner"));
-        assert_eq!(configuration.provisioner(&KeyPair::generate().expect("another")), None);
+        assert_eq!(
+            configuration.provisioner(
+                &KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("another")
+            ),
+            None
+        );
         assert_eq!(configuration.own_name().expect("a name"), "localhost");
         assert!(!configuration.has_reserved_name(), "as older versions wrote it");
         assert_eq!(configuration.own_address(), IpAddr::V4(Ipv4Addr::LOCALHOST));
@@ -277,7 +282,7 @@ mod tests {
 
     #[test]
     fn prefers_the_reserved_name() {
-        let key = KeyPair::generate().expect("a key");
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         let mut request = request();
         request.dns_names.push("main.ca.etcd.internal".to_owned());
         let text = rendered(&request, &key);
@@ -289,7 +294,7 @@ mod tests {
 
     #[test]
     fn uses_a_specific_listen_address() {
-        let key = KeyPair::generate().expect("a key");
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         for (listen, expected) in [
             ("10.0.1.10:9000", "10.0.1.10"),
             ("[::]:9000", "127.0.0.1"),

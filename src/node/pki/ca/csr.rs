@@ -90,7 +90,7 @@ mod tests {
     use crate::proto::Consumer;
 
     fn csr(common_name: &str, sans: Vec<SanType>) -> String {
-        let key = KeyPair::generate().expect("a key");
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         let mut params = CertificateParams::new(Vec::new()).expect("no names");
         params.distinguished_name = rcgen::DistinguishedName::new();
         params.distinguished_name.push(DnType::CommonName, common_name);

@@ -191,7 +191,7 @@ fn create_provisioner_key(place: &Path) -> Result<(), Failed> {
     if path.exists() {
         return Ok(());
     }
-    let key = KeyPair::generate().map_err(|error| {
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(|error| {
         Failed::internal(
             "provisioner_key",
             format!("generating the provisioner key failed: {error}"),

@@ -210,7 +210,7 @@ fn body_with_credential(
     let body = || {
         let holder_key = short_lived::public_key(&request.csr_pem)?;
         let of_holder = Credential::issue(key, &entitlement, &holder_key).ok()?;
-        let temporary_key = KeyPair::generate().ok()?;
+        let temporary_key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).ok()?;
         let temporary = Credential::issue(key, &entitlement, &temporary_key).ok()?;
         temporary.body(&temporary_key, &sign_url, &csr, &of_holder)
     };

@@ -225,7 +225,9 @@ pub(super) mod tests {
     #[test]
     fn an_unencrypted_key_must_match_its_certificate() {
         let directory = place();
-        let key = rcgen::KeyPair::generate().expect("a key").serialize_pem();
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
+            .expect("a key")
+            .serialize_pem();
         fs::write(directory.path().join(KEY), key).expect("a file");
         let mismatch = "secrets/intermediate_ca_key does not match certs/intermediate_ca.crt";
         assert_eq!(test_signing(directory.path()), Err(mismatch.to_owned()));

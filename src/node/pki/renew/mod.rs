@@ -497,7 +497,7 @@ mod tests {
 
     /// A root, and a certificate for `name` that it signed.
     fn issued(name: &str) -> (String, String) {
-        let key = || KeyPair::generate().expect("a key");
+        let key = || KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let root_key = key();

@@ -73,7 +73,7 @@ fn clients_get_another_root_while_one_of_them_is_dead(scene: &Scene) -> Outcome 
     scene.site.hosts()[1].kill()?;
     let mut root = rcgen::CertificateParams::default();
     root.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
-    let root = root.self_signed(&rcgen::KeyPair::generate()?)?;
+    let root = root.self_signed(&rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?)?;
     scene.site.write("next.pem", &root.pem())?;
     scene.site.write("client.tf", &client.replace("# ", ""))?;
     scene.refuses("", &["is unreachable"])?;

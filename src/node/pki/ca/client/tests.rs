@@ -12,7 +12,7 @@ use crate::{proto::EtcdQuery, test_host::TestHost};
 
 /// Creates a root, and starts a server with a certificate for `names` under it.
 fn serve(names: &[&str]) -> (String, SocketAddr) {
-    let key = || KeyPair::generate().expect("a key");
+    let key = || KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let root_key = key();
@@ -71,7 +71,7 @@ async fn a_member_on_the_ca_host_cannot_impersonate_the_ca() {
 async fn a_member_of_another_cluster_is_rejected() {
     let (root, neighbour) = serve(&["127.0.0.1", "neighbour.server.etcd.internal"]);
     let host = TestHost::new();
-    let key = KeyPair::generate().expect("a key");
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
     let own = CertificateParams::default().self_signed(&key);
     host.write("/ca.crt", &root);
     host.write("/own.crt", &own.expect("a certificate").pem());

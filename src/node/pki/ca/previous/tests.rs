@@ -15,7 +15,8 @@ fn host(edit: impl Fn(&mut Json)) -> TestHost {
         params.distinguished_name.push(DnType::CommonName, name);
         params
     };
-    let [root_key, key] = [(); 2].map(|()| KeyPair::generate().expect("a key"));
+    let [root_key, key] =
+        [(); 2].map(|()| KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key"));
     let root = params("root").self_signed(&root_key).expect("a root");
     host.write("/ca/root_ca_key", &root_key.serialize_pem());
     let issuer = Issuer::new(params("root"), root_key);
