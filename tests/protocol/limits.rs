@@ -149,7 +149,7 @@ async fn schematic_error(plugin: &Plugin, yaml: &str) -> Result<String, Failure>
         arguments: vec![write(&Value::string(yaml), &Type::String)],
     };
     let response = plugin.calls()?.call_function(request).await?.into_inner();
-    Ok(response.error.map(|error| error.text).unwrap_or_default())
+    Ok(response.error.map_or_default(|error| error.text))
 }
 
 #[tokio::test]

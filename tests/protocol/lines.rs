@@ -23,7 +23,7 @@ async fn no_secret_is_in_a_line_a_plan_a_state_or_an_error() -> Outcome {
     assert!(!leaks(&format!("{planned:?}{applied:?}{observed:?}")));
     assert!(![&applied.private, &observed.private].iter().any(|private| bytes(private)));
     for state in [planned.response.planned_state, applied.new_state, observed.new_state] {
-        assert!(!bytes(&state.map(|state| state.msgpack).unwrap_or_default()));
+        assert!(!bytes(&state.map_or_default(|state| state.msgpack)));
     }
     assert!(ended.log.len() > 3, "each call is logged: {:#?}", ended.log);
     for line in &ended.log {

@@ -177,7 +177,7 @@ async fn plans_with_an_unknown_provider_configuration() -> Outcome {
     let planned = lifecycle.plan(&config).await?;
     lifecycle.stored.state = as_if_applied(&planned.state);
     let observed = lifecycle.request_read().await?;
-    assert!(errors(&observed.diagnostics).is_empty());
+    assert_eq!(errors(&observed.diagnostics), [""; 0]);
     let state = tests::client::read(observed.new_state.as_ref(), &lifecycle.ty)?;
     assert_eq!(state, lifecycle.stored.state, "what cannot be read stays as it was");
     plugin.shutdown().await?;

@@ -15,7 +15,7 @@ async fn schemas_are_valid_and_deterministic() -> Outcome {
     let schemas = one.schemas().await?;
     assert_eq!(problems(&schemas), Vec::<String>::new());
     assert_eq!(other.schemas().await?, schemas);
-    assert!(schemas.diagnostics.is_empty());
+    assert_eq!(schemas.diagnostics, []);
     let capabilities = schemas.server_capabilities.ok_or("capabilities are reported")?;
     assert!(capabilities.plan_destroy && capabilities.get_provider_schema_optional);
     assert!(capabilities.move_resource_state);

@@ -80,7 +80,7 @@ fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
     assert!(revision > 1_000_000_000, "the revision must be bumped for watchers: {revision}");
     let watched = member.etcdctl(&["watch", "color", "--rev=5"]).expect_err("its revision is gone");
     assert!(watched.to_string().contains("compacted"), "{watched}");
-    assert!(member.etcdctl(&["member", "list"])?.lines().count() == 3);
+    assert_eq!(member.etcdctl(&["member", "list"])?.lines().count(), 3);
     site.expect_no_change()?;
     member.etcdctl(&["put", "later", "again"])?;
     site.expect_no_change()?;

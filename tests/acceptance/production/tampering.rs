@@ -87,7 +87,7 @@ impl Trial {
         let all = Change::all(&self.items, &self.units).into_iter().filter(is_selected);
         let (excepted, mut open): (Vec<_>, Vec<_>) = all.partition(|one| one.exception().is_some());
         self.record("excepted", &excepted);
-        assert!(!open.is_empty());
+        assert_ne!(open.len(), 0);
         while !open.is_empty() {
             let mut batch: Vec<Change> = Vec::new();
             open.retain(|change| {

@@ -108,7 +108,7 @@ async fn refuses_images_as_the_real_one_does() {
     let (is, text) = status(format!("{id}/v1.11.5/nocloud-amd64.iso")).await;
     assert_eq!(is, StatusCode::BAD_REQUEST, "{text}");
     assert!(text.contains("siderolabs/nothing"), "{text}");
-    assert!(factory.front().builds().is_empty());
+    assert_eq!(factory.front().builds(), [""; 0]);
 }
 
 #[tokio::test]
@@ -128,7 +128,7 @@ async fn gives_images_built_once() {
         } => {}
     }
     drop(first);
-    assert!(front.builds().is_empty());
+    assert_eq!(front.builds(), [""; 0]);
     front.release();
     let reply = response(&factory, &format!("{path}?filename=x.iso")).await;
     assert_eq!(reply.status(), StatusCode::OK, "{}", factory.last_output());

@@ -44,7 +44,7 @@ fn a_new_version_is_reported_and_an_unsafe_one_is_refused() -> Outcome {
     tree.pretend_versions("v1.11.4", "1.31.4")?;
     let mut advised = BTreeSet::new();
     until("the plan advises a rollback", || {
-        let text = cluster.plan().map(|plan| plan.text).unwrap_or_default();
+        let text = cluster.plan().map_or_default(|plan| plan.text);
         let addresses = text.split("--nodes").skip(1).filter_map(|rest| rest.split_once('`'));
         advised = addresses.map(|(address, _)| address.trim().to_owned()).collect();
         !advised.is_empty()

@@ -31,13 +31,10 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 /// The sample helper, as a script that any architecture runs.
 fn helpers() -> HelperSource {
     let this = std::env::current_exe().expect("the path of this test");
-    let release = this.ancestors().nth(2).expect("a target directory");
-    let sample: PathBuf = release.join("examples/sample_helper");
-    assert!(
-        sample.exists(),
-        "{} is missing: cargo build --release -p host --examples",
-        sample.display()
-    );
+    let mut places = this.ancestors().map(|directory| directory.join("examples/sample_helper"));
+    let sample: PathBuf = places
+        .find(|path| path.is_file())
+        .expect("sample_helper is missing: cargo build --release -p host --examples");
     HelperSource::script_for_this_machine(&format!("#!/bin/sh\nexec {} \"$@\"\n", sample.display()))
 }
 

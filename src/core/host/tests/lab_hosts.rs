@@ -28,9 +28,8 @@ fn helper_path() -> PathBuf {
         return path.into();
     }
     let this = std::env::current_exe().expect("the path of this test");
-    let path = this.ancestors().nth(2).expect("a target directory").join("etcd-node");
-    assert!(path.exists(), "{} is missing: cargo build --release -p node", path.display());
-    path
+    let mut places = this.ancestors().map(|directory| directory.join("etcd-node"));
+    places.find(|path| path.is_file()).expect("etcd-node is missing: cargo build --release -p node")
 }
 
 fn helpers() -> HelperSource {

@@ -58,6 +58,7 @@ async fn end(mut stream: Streaming<BuildImageEvent>) -> Result<(Vec<Event>, u64)
     Ok((events, bytes))
 }
 
+#[expect(clippy::result_large_err, reason = "the tests inspect the failure")]
 async fn build(node: &mut Node, request: BuildImageRequest) -> Result<(Vec<Event>, u64), Failure> {
     let stream = node.build_image(request).await.expect("a stream");
     let ended = end(stream.into_inner()).await;

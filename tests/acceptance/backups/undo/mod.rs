@@ -144,7 +144,7 @@ fn a_deleted_prefix_returns_under_a_watch_and_nothing_else_changes() -> Outcome 
     let commands = printed("## 2. Write the keys back")?;
     assert_eq!(Asking::start(site, &commands[0])?.answer("")?.code, 1);
     run(site, &commands[0])?.expect_output("Pass --yes");
-    assert!(keys.get("/")? == untouched);
+    assert!(keys.get("/")? == untouched, "the keys differ");
 
     // A client writes one of the keys while the question is open.
     let asking = Asking::start(site, &commands[0])?;
@@ -158,7 +158,7 @@ fn a_deleted_prefix_returns_under_a_watch_and_nothing_else_changes() -> Outcome 
     let mut kept = expected.clone();
     kept.insert(b"/routes/2".into(), b"newer".into());
     kept.insert(b"/routes/3".into(), b"meanwhile".into());
-    assert!(keys.values("/routes/")? == kept);
+    assert!(keys.values("/routes/")? == kept, "the keys differ");
     let now = keys.get("/")?;
     assert!(untouched.iter().all(|(key, content)| now[key] == *content));
     let mut seen = keys.await_puts(&mut watch, 42)?;
@@ -170,7 +170,7 @@ fn a_deleted_prefix_returns_under_a_watch_and_nothing_else_changes() -> Outcome 
     keys.put("/routes/3", "once more")?;
     asking.answer("yes")?.expect_output("1 changed by a client meanwhile");
     expected.insert(b"/routes/3".into(), b"once more".into());
-    assert!(keys.values("/routes/")? == expected);
+    assert!(keys.values("/routes/")? == expected, "the keys differ");
 
     assert_eq!(processes(site)?, running);
     assert_eq!(fs::read_dir(site.directory().join("tmp"))?.count(), 0);
@@ -217,7 +217,7 @@ mod soak {
         assert!(keys.values("/many/")?.len() < expected.len());
         assert_eq!(fs::read_dir(site.directory().join("tmp"))?.count(), 0);
         run(site, &line)?.expect_ok();
-        assert!(keys.values("/many/")? == expected);
+        assert!(keys.values("/many/")? == expected, "the keys differ");
         scene.site.down()
     }
 

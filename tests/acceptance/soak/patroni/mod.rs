@@ -157,7 +157,7 @@ fn postgresql_keeps_running_while_rbac_is_enabled_by_the_guide() -> Outcome {
     primary.root_text(&["sh", "-ec", pause])?;
     resources("### Use RBAC")?;
     // An operator needs longer than the leader key lives.
-    let holder = || leadership(&site, primary).map(|(key, _)| key[0].clone()).unwrap_or_default();
+    let holder = || leadership(&site, primary).map_or_default(|(key, _)| key[0].clone());
     wait(primary, "the leader key expires", || holder().is_null())?;
     sql(primary, "create table paused ()")?;
     let login = demo_code(GUIDE, "### Use RBAC", "yaml")?.concat();

@@ -97,7 +97,7 @@ fn access_and_deltas_of_0_3_0_survive_the_upgrade_and_a_restore() -> Outcome {
     assert_eq!(admitted(&scene)?, ["app", "late"]);
     let snapshots = || found(&scene.bucket.path("etcd/demo"), ".db.age");
     let taken = snapshots();
-    assert!(!taken.is_empty());
+    assert!(!taken.is_empty(), "no backup was taken");
 
     scene.upgrade_provider(&case)?;
     // This build revokes what the release issued, and the release's helper continues the chain.

@@ -144,7 +144,7 @@ fn the_readme_restores_a_drill_beside_production() -> Outcome {
          --print-value-only"
     );
     assert_eq!(new[0].root_text(&get.split(' ').collect::<Vec<_>>())?, "k8s");
-    assert!(!backups(&bucket, "k8s-drill", ".db.age")?.is_empty());
+    assert_ne!(backups(&bucket, "k8s-drill", ".db.age")?, [""; 0]);
 
     follow(&tree, &age, &steps[2])?;
     assert!(!tree.live("etcd/k8s-drill").exists());

@@ -37,7 +37,7 @@ fn a_compromised_host_keeps_no_access_to_etcd_or_the_bucket() -> Outcome {
     let steal = format!("config add host --ca {files}-ca.crt --crt {files}.crt --key {root}{KEY}");
     as_intruder(&steal)?.expect_ok();
     as_intruder("etcd snapshot ~/before.db")?.expect_ok();
-    assert!(!old_key.keys()?.is_empty());
+    assert_ne!(old_key.keys()?, [""; 0]);
 
     scene.bucket.remove_user(&old_key)?;
     // The lab gives all users the same secret, so the file of secrets stays.
