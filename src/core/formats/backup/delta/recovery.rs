@@ -141,11 +141,13 @@ fn at_revision(windows: &[Window], revision: i64) -> Result<Option<Recovery>, Un
         .iter()
         .filter_map(|window| Some((window, recovery(window, revision, None)?)))
         .collect();
-    let is_one_history =
+    let is_one_history = found.windows(2).all(|pair| pair[0].0.agrees_with(pair[1].0, revision));
+    let has_one_timeline =
         found.windows(2).all(|pair| pair[0].0.last.timeline == pair[1].0.last.timeline);
     let mut found = found.into_iter().map(|(_, recovery)| recovery);
     if is_one_history {
-        return Ok(found.next());
+        // The newest timeline has the current encryption.
+        return Ok(if has_one_timeline { found.next() } else { found.next_back() });
     }
     let snapshots: Vec<String> = found.map(|recovery| recovery.snapshot.snapshot()).collect();
     Err(Unavailable::Ambiguous(snapshots.join(" or ")))
@@ -304,6 +306,20 @@ mod tests {
         let at = |revision| select(&forked, RecoveryTarget::Revision(revision));
         assert!(matches!(at(25), Err(Unavailable::Ambiguous(_))));
         assert!(at(19).is_ok() && at(31).is_ok());
+    }
+
+    #[test]
+    fn takes_the_newest_of_the_windows_that_meet_at_a_revision() {
+        let idle = windows(&[
+            base("a", 0, 10, 10),
+            delta("a", 60, 10, 30),
+            base("b", 100, 30, 30),
+            delta("b", 120, 30, 30),
+            base("c", 200, 30, 30),
+            delta("c", 220, 30, 31),
+        ]);
+        let found = select(&idle, RecoveryTarget::Revision(30)).expect("a recovery");
+        assert_eq!(found.snapshot.taken_s, 200);
     }
 
     #[test]

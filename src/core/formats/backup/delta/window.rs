@@ -143,6 +143,15 @@ impl Window {
         snapshot(self.owner(), base)
     }
 
+    /// Whether `revision` has the same meaning in a later window. New settings and a new member
+    /// start a timeline too, at the revision at which the previous one ends.
+    pub(super) fn agrees_with(&self, later: &Self, revision: i64) -> bool {
+        let is_continued = self.cluster_id == later.cluster_id
+            && self.last.to == revision
+            && later.deltas[0].from == revision;
+        self.last.timeline == later.last.timeline || is_continued
+    }
+
     /// The deltas whose last revision can be restored.
     pub(super) fn points(&self) -> impl Iterator<Item = &Entry> {
         self.deltas.iter().filter(|delta| delta.to >= self.first_revision)
