@@ -9,3 +9,4 @@ pub mod identity;
 pub mod key;
 pub mod member;
 pub mod quorum;
+pub mod usage;

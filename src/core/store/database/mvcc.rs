@@ -53,6 +53,8 @@ impl KeyValue {
 pub(super) struct KeyOnly {
     #[prost(bytes = "vec", tag = "1")]
     pub(super) key: Vec<u8>,
+    #[prost(int64, tag = "4")]
+    pub(super) version: i64,
     #[prost(int64, tag = "6")]
     pub(super) lease: i64,
 }

@@ -116,7 +116,7 @@ impl Expired {
                 return Ok(());
             }
             // A deletion has no lease.
-            let KeyOnly { key, lease } = KeyOnly::of(record)?;
+            let KeyOnly { key, lease, .. } = KeyOnly::of(record)?;
             if !self.contains(lease) {
                 keys.remove(&key);
             } else if crc_fast::checksum(CrcAlgorithm::Crc32Iscsi, &key) % passes == pass {
