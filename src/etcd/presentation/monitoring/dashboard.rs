@@ -7,7 +7,7 @@ use super::{FSYNC_P99, QUOTA_USAGE};
 /// Title, Grafana unit, query and legend.
 type Panel = (&'static str, &'static str, &'static str, &'static str);
 
-const PANELS: [Panel; 10] = [
+const PANELS: [Panel; 14] = [
     ("Members up", "short", "sum by (cluster) (up{job=\"etcd\"})", "{{cluster}}"),
     (
         "Members with a leader",
@@ -54,6 +54,34 @@ const PANELS: [Panel; 10] = [
         "process_resident_memory_bytes{job=\"etcd\"}",
         "{{cluster}} {{instance}}",
     ),
+    // The helper exports the rest. A time of 0 means that there has been none.
+    (
+        "Age of the latest backup",
+        "s",
+        "time() - max by (cluster, schedule) \
+         (etcd_backup_timestamp_seconds{cluster=~\"$cluster\"} > 0)",
+        "{{cluster}} {{schedule}}",
+    ),
+    (
+        "Age of the newest recovery point",
+        "s",
+        "time() - max by (cluster, schedule) \
+         (etcd_backup_recovery_point_timestamp_seconds{cluster=~\"$cluster\"} > 0)",
+        "{{cluster}} {{schedule}}",
+    ),
+    (
+        "Age of the last successful restore test",
+        "s",
+        "time() - max by (cluster, schedule) \
+         (etcd_backup_rehearsal_timestamp_seconds{cluster=~\"$cluster\"} > 0)",
+        "{{cluster}} {{schedule}}",
+    ),
+    (
+        "Time until a certificate expires",
+        "s",
+        "clamp_min(min by (owner) (etcd_node_certificate_expiry_timestamp_seconds) - time(), 0)",
+        "{{owner}}",
+    ),
 ];
 
 /// Renders the dashboard as JSON. Its variables select the Prometheus data source and the clusters.
@@ -61,7 +89,7 @@ pub fn dashboard() -> String {
     let source = json!({ "type": "prometheus", "uid": "${source}" });
     let panels = PANELS.iter().enumerate().map(|(index, panel)| {
         let (title, unit, query, legend) = panel;
-        // Every query is filtered by the `cluster` variable.
+        // The `cluster` variable filters etcd's own metrics too.
         let query = query.replace("{job=\"etcd\"}", "{job=\"etcd\", cluster=~\"$cluster\"}");
         json!({
             "id": index + 1,
