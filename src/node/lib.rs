@@ -23,6 +23,7 @@ mod failure;
 mod files;
 mod imager;
 mod install;
+mod logs;
 mod observe;
 mod pki;
 mod progress;

@@ -6,6 +6,7 @@ mod access;
 mod attacks;
 mod backup_key;
 mod backups;
+mod commands;
 mod lifecycle;
 mod manual;
 mod migration;

@@ -114,19 +114,28 @@ async fn released_spellings_keep_their_exit_codes() -> Outcome {
 }
 
 #[tokio::test]
-async fn completion_scripts_complete_commands_and_flags() -> Outcome {
+async fn completion_scripts_complete_commands_flags_and_clusters() -> Outcome {
     let home = tempfile::tempdir()?;
     for shell in ["bash", "zsh", "fish"] {
         let (code, [script, errors]) =
             run(&program()?, &["completion", shell], home.path()).await?;
         assert_eq!(code, Some(0), "{errors}");
-        assert!(script.contains("doctor"), "{script}");
+        assert!(script.contains("terraform-provider-etcd"), "{script}");
         fs::write(home.path().join(shell), script)?;
     }
+    let resource: serde_json::Value =
+        include_str!("../fixtures/state/etcd_cluster-0.7.0.json").parse()?;
+    let resource = serde_json::json!({
+        "mode": "managed", "type": "etcd_cluster", "name": "demo", "instances": [resource]
+    });
+    let state = serde_json::json!({ "version": 4, "resources": [resource] });
+    fs::write(home.path().join("terraform.tfstate"), state.to_string())?;
+    std::os::unix::fs::symlink(program()?, home.path().join("terraform-provider-etcd"))?;
     let complete = |words: &str| {
         format!(
-            "source ./bash; COMP_WORDS=({words}); COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1)); \
-             function=$(complete -p terraform-provider-etcd | grep -o '_terraform[^ ]*'); \
+            "PATH=$PWD:$PATH; source ./bash; COMP_WORDS=({words}); \
+             COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1)); \
+             function=$(complete -p terraform-provider-etcd | grep -o '_clap[^ ]*'); \
              $function terraform-provider-etcd ${{COMP_WORDS[-1]}} ${{COMP_WORDS[-2]}}; echo \
              ${{COMPREPLY[@]}}"
         )
@@ -134,6 +143,7 @@ async fn completion_scripts_complete_commands_and_flags() -> Outcome {
     for (words, completed) in [
         ("terraform-provider-etcd stat", "status"),
         ("terraform-provider-etcd status --js", "--json"),
+        ("terraform-provider-etcd usage de", "demo"),
     ] {
         let printed = run(Path::new("/bin/bash"), &["-c", &complete(words)], home.path()).await?;
         assert_eq!(printed.1[0].trim(), completed, "{printed:?}");

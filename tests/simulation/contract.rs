@@ -18,9 +18,19 @@ use crate::{
     product::blueprint::{key, s3},
 };
 
-/// The calls that the model refuses, so that no simulated run can depend on them. Only `undo` reads
-/// and puts keys, and it is tested on real hosts. The others involve no state of a cluster.
-const EXCLUDED: [&str; 5] = ["BuildImage", "ProbeEngine", "PutKeys", "ReadKeys", "ShareHelper"];
+/// The calls that the model refuses, so that no simulated run can depend on them. Only commands
+/// read keys and logs, and they are tested on real hosts. The others involve no state of a cluster.
+const EXCLUDED: [&str; 9] = [
+    "BuildImage",
+    "ProbeEngine",
+    "PutKeys",
+    "ReadHistory",
+    "ReadKeys",
+    "ReadLogs",
+    "ReadUsage",
+    "RunEtcdctl",
+    "ShareHelper",
+];
 
 #[test]
 fn the_model_matches_the_transcript_of_real_hosts() {

@@ -87,6 +87,18 @@ impl Site {
         Ok(command.arg("--known-hosts").arg(first.known_hosts_file()).output()?.into())
     }
 
+    /// Runs shell commands in the working directory, as an operator who has installed the
+    /// provider's binary, and has neither an SSH agent nor an SSH configuration.
+    pub fn shell(&self, commands: &str) -> Result<Run, Box<dyn Error>> {
+        let home = tempfile::tempdir()?;
+        let link = home.path().join("terraform-provider-etcd");
+        std::os::unix::fs::symlink(&self.provider.binary, link)?;
+        let mut shell = Command::new("bash");
+        shell.args(["-ec", &format!("PATH=$HOME:$PATH\n{commands}")]).current_dir(self.directory());
+        shell.envs(self.environment.iter().cloned()).env("HOME", home.path());
+        Ok(shell.env_remove("SSH_AUTH_SOCK").output()?.into())
+    }
+
     /// Directory of release archives.
     pub fn archives(&self) -> &Path {
         &self.archives

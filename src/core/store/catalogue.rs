@@ -1,11 +1,11 @@
 //! Lists the backups of a cluster in a bucket.
 
-use std::time::Duration;
+use std::{ops::RangeInclusive, time::Duration};
 
 use formats::{
     backup::{
         BackupName, CLAIMS, Catalogue, Credentials, Lineage, Manifest, NewestPoint, S3, Search,
-        delta, folder,
+        delta, folder, skip_outside,
     },
     name::Name,
 };
@@ -18,6 +18,9 @@ pub const MAX_MANIFEST_BYTES: u64 = 1 << 20;
 /// How long the search for the newest recovery point may delay a diagnosis.
 const NEWEST_TIMEOUT: Duration = Duration::from_secs(15);
 
+/// How far before a period its snapshots are listed, in each attempt but the last.
+const SNAPSHOT_MARGINS_S: [i64; 2] = [2 * 86_400, 64 * 86_400];
+
 /// What `latest` would restore of the cluster with this name and ID, or why that is unknown.
 pub async fn newest_point(
     s3: &S3,
@@ -26,8 +29,7 @@ pub async fn newest_point(
     id: &str,
 ) -> Result<Option<NewestPoint>, String> {
     let lineage = Lineage::latest_of(id);
-    let search =
-        Search { lineage: &lineage, snapshot: None, target: Some(delta::RecoveryTarget::Latest) };
+    let search = Search::latest(&lineage);
     let find = async {
         let bucket = Bucket::open(s3, credentials).await.map_err(|error| error.to_string())?;
         let catalogue = bucket.search(&s3.prefix, cluster, &search).await;
@@ -53,36 +55,136 @@ impl Bucket {
         Some(manifest.revision_at_least)
     }
 
-    /// The snapshots and deltas of all clusters with this name.
-    pub async fn catalogue(&self, prefix: &str, cluster: &Name) -> Result<Catalogue, Error> {
-        // The deltas are listed first, so that the snapshot of every listed delta is complete.
-        let deltas = unless_denied(self.list(&delta::folder(prefix, cluster)).await)?;
-        Ok(Catalogue::new(self.list(&folder(prefix, cluster)).await?, deltas))
+    /// The snapshots of all clusters with this name, and their deltas from `period` before the
+    /// newest snapshot on. `None` lists no deltas.
+    pub async fn catalogue(
+        &self,
+        prefix: &str,
+        cluster: &Name,
+        period: Option<Duration>,
+    ) -> Result<Catalogue, Error> {
+        let mut catalogue = self.snapshots(&folder(prefix, cluster), None).await?;
+        let Some(period) = period else { return Ok(catalogue) };
+        let newest_s = catalogue.newest_taken_s().unwrap_or(0);
+        let since_s = newest_s.saturating_sub_unsigned(period.as_secs()).max(0);
+        let skip = |path: &str| skip_outside(Some(since_s..=i64::MAX), path);
+        match unless_denied(self.list_skipping(&delta::folder(prefix, cluster), skip).await)? {
+            Some(listing) if listing.has_skipped => {
+                catalogue.set_deltas_since(listing.files, since_s);
+            }
+            listing => catalogue.set_deltas(listing.map(|listing| listing.files)),
+        }
+        Ok(catalogue)
     }
 
-    /// Like [`Self::catalogue`], with only the deltas that a search needs.
+    /// All snapshots, and only the deltas that a search needs.
     pub async fn search(
         &self,
         prefix: &str,
         cluster: &Name,
         search: &Search<'_>,
     ) -> Result<Catalogue, Error> {
-        let delta_folder = delta::folder(prefix, cluster);
+        let catalogue = self.snapshots(&folder(prefix, cluster), None).await?;
+        self.add_deltas(prefix, cluster, catalogue, search).await
+    }
+
+    /// Like [`Self::search`], but lists only the deltas between the snapshots around a revision.
+    /// It overlooks a second history with that revision at another time, so no restore uses it.
+    pub async fn search_by_manifests(
+        &self,
+        prefix: &str,
+        cluster: &Name,
+        search: &Search<'_>,
+    ) -> Result<Catalogue, Error> {
         let folder = folder(prefix, cluster);
-        let skip_claims = |path: &str| path.starts_with(CLAIMS).then(|| format!("{CLAIMS}~"));
-        let mut catalogue =
-            Catalogue::new(self.list_skipping(&folder, skip_claims).await?.files, None);
-        self.read_manifests(&folder, &mut catalogue, search.lineage).await?;
+        let catalogue = self.snapshots(&folder, None).await?;
+        let mut search = search.clone();
+        if let (None, Some(delta::RecoveryTarget::Revision(revision))) =
+            (&search.snapshot, search.target)
+        {
+            let snapshots = catalogue.successive_snapshots(search.lineage);
+            search.period = self.period_of(&folder, &snapshots, revision).await;
+        }
+        self.add_deltas(prefix, cluster, catalogue, &search).await
+    }
+
+    /// The deltas of a lineage in a period of Unix seconds, and the snapshots that show whose they
+    /// are.
+    pub async fn search_period(
+        &self,
+        prefix: &str,
+        cluster: &Name,
+        lineage: &Lineage,
+        period: &RangeInclusive<i64>,
+    ) -> Result<Catalogue, Error> {
+        let folder = folder(prefix, cluster);
+        let search = Search { period: Some(period.clone()), ..Search::latest(lineage) };
+        for margin_s in SNAPSHOT_MARGINS_S {
+            let catalogue = self.snapshots(&folder, Some(period.start() - margin_s)).await?;
+            if catalogue.had_started(lineage, *period.start()) {
+                return self.add_deltas(prefix, cluster, catalogue, &search).await;
+            }
+        }
+        self.search(prefix, cluster, &search).await
+    }
+
+    /// A catalogue without deltas, and without the snapshots before `since_s`.
+    async fn snapshots(&self, folder: &str, since_s: Option<i64>) -> Result<Catalogue, Error> {
+        let first = since_s.map(|since_s| BackupName::lower_bound(since_s.max(0)));
+        let skip = |path: &str| {
+            if path.starts_with(CLAIMS) { Some(format!("{CLAIMS}~")) } else { first.clone() }
+        };
+        let mut files = self.list_skipping(folder, skip).await?.files;
+        files.retain(|file| first.as_ref().is_none_or(|first| file.path >= *first));
+        Ok(Catalogue::new(files, None))
+    }
+
+    async fn add_deltas(
+        &self,
+        prefix: &str,
+        cluster: &Name,
+        mut catalogue: Catalogue,
+        search: &Search<'_>,
+    ) -> Result<Catalogue, Error> {
+        let delta_folder = delta::folder(prefix, cluster);
+        self.read_manifests(&folder(prefix, cluster), &mut catalogue, search.lineage).await?;
+        let lists_period = search.target == Some(delta::RecoveryTarget::Latest);
         for margin_s in search.margins_s() {
             let skip = |path: &str| catalogue.skip_deltas(search, (*margin_s)?, path);
             let listing = unless_denied(self.list_skipping(&delta_folder, skip).await)?;
             catalogue.skips_deltas = listing.as_ref().is_some_and(|listing| listing.has_skipped);
             catalogue.set_deltas(listing.map(|listing| listing.files));
-            if catalogue.is_conclusive(search) {
+            if catalogue.is_conclusive(search)
+                && (!lists_period || catalogue.has_whole_period(search, margin_s.unwrap_or(0)))
+            {
                 break;
             }
         }
         Ok(catalogue)
+    }
+
+    /// From the last snapshot before a revision to the next one. `None` if a manifest is
+    /// unreadable.
+    async fn period_of(
+        &self,
+        folder: &str,
+        snapshots: &[BackupName],
+        revision: i64,
+    ) -> Option<RangeInclusive<i64>> {
+        let (mut low, mut high) = (0, snapshots.len());
+        // Most targets are recent.
+        let mut middle = high.checked_sub(1)?;
+        while low < high {
+            if self.revision_at_least(folder, &snapshots[middle]).await? <= revision {
+                low = middle + 1;
+            } else {
+                high = middle;
+            }
+            middle = low.midpoint(high);
+        }
+        // A manifest has a lower bound, so the snapshot before it may be the one that is needed.
+        let start_s = snapshots[low.saturating_sub(2)].taken_s;
+        Some(start_s..=snapshots.get(low).map_or(i64::MAX, |next| next.taken_s))
     }
 
     /// Adds the manifests in `folder` on which the choice of the latest backup depends.
@@ -162,9 +264,11 @@ mod tests {
             };
             put(EntryKind::Delta, minute - 1);
             if minute % SNAPSHOT_INTERVAL_MINUTES == 0 {
-                for path in [snapshot(minute).snapshot(), snapshot(minute).manifest()] {
-                    cloud.put(&format!("k8s/{path}"), Vec::new());
-                }
+                let draft = Manifest::draft("k8s", "a", "1", at_s(minute) * 1000);
+                let manifest = Manifest { revision_at_least: minute, ..draft };
+                let manifest = serde_json::to_vec(&manifest).expect("JSON");
+                cloud.put(&format!("k8s/{}", snapshot(minute).snapshot()), Vec::new());
+                cloud.put(&format!("k8s/{}", snapshot(minute).manifest()), manifest);
                 if minute < unlinked {
                     put(EntryKind::Base, minute);
                 }
@@ -188,15 +292,50 @@ mod tests {
             let cloud = aged(unlinked);
             let bucket = open(&cloud).await;
             let pages = || cloud.log().iter().filter(|line| line.contains("ListObjectsV2")).count();
-            let whole = bucket.catalogue("", &name).await.expect("a listing");
+            let whole = bucket.catalogue("", &name, Some(Duration::MAX)).await.expect("a listing");
             assert_eq!(pages(), 13);
             for &(minute, target, max_pages) in searches {
-                let (search, before) =
-                    (Search { lineage, snapshot: minute.map(snapshot), target }, pages());
+                let (search, before) = (
+                    Search { lineage, snapshot: minute.map(snapshot), target, period: None },
+                    pages(),
+                );
                 let found = bucket.search("", &name, &search).await.expect("a listing");
                 assert_eq!(found.find(&search), Ok(whole.find(&search).expect("a point")));
                 assert!(pages() - before <= max_pages, "{search:?}: {}", pages() - before);
             }
         }
+    }
+
+    #[tokio::test]
+    async fn commands_list_only_the_period_that_they_need() {
+        let name = Name::parse("k8s").expect("a name");
+        let lineage = &Lineage { incarnation: 1, ..Lineage::latest_of("a") };
+        let cloud = aged(MINUTES);
+        let bucket = open(&cloud).await;
+        let pages = || cloud.log().iter().filter(|line| line.contains("ListObjectsV2")).count();
+        let whole = bucket.catalogue("", &name, Some(Duration::MAX)).await.expect("a listing");
+        let mut before = pages();
+        let mut expect_pages = |limit: usize| {
+            let count = pages() - std::mem::replace(&mut before, pages());
+            assert!(count <= limit, "{count} pages");
+        };
+        for minutes in [MINUTES - 10..=MINUTES, 5000..=5010] {
+            let period = at_s(*minutes.start())..=at_s(*minutes.end());
+            let found = bucket.search_period("", &name, lineage, &period).await.expect("a listing");
+            assert_eq!(found.span(lineage, &period), whole.span(lineage, &period));
+            expect_pages(4);
+        }
+        for revision in [400, 5000, MINUTES - 5] {
+            let search = Search { target: Some(Revision(revision)), ..Search::latest(lineage) };
+            let found = bucket.search_by_manifests("", &name, &search).await.expect("a listing");
+            assert_eq!(found.find(&search), Ok(whole.find(&search).expect("a point")));
+            expect_pages(4);
+        }
+        let day = Some(Duration::from_hours(24));
+        let recent = bucket.catalogue("", &name, day).await.expect("a listing");
+        let [window] = &recent.windows()[..] else { panic!("{:?}", recent.windows().len()) };
+        assert_eq!(Some(window.first.at_s), recent.deltas_since_s);
+        assert_eq!(window.last, whole.windows()[0].last);
+        expect_pages(4);
     }
 }

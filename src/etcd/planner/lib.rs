@@ -17,6 +17,7 @@ pub mod etcd_rbac;
 pub mod etcd_signed_certificate;
 pub mod etcd_status;
 pub mod etcd_step_ca;
+pub mod etcdctl;
 #[cfg(test)]
 mod fixture;
 pub mod host;
@@ -30,6 +31,7 @@ mod properties;
 pub mod release;
 pub mod undo;
 pub mod units;
+pub mod usage;
 pub mod zones;
 
 pub use formats::{

@@ -101,6 +101,9 @@ pub fn listings(listings: &[BackupListing], is_detailed: bool, now: Timestamp) -
                 table(["RECOVERABLE FROM", "TO", "REVISIONS", "CLUSTER ID"], rows)
             );
         }
+        if let Some(since) = listing.recovery_windows_since {
+            let _ = writeln!(text, "The deltas before {since} are not listed (see --windows).");
+        }
     }
     let errors = listings
         .iter()

@@ -14,6 +14,7 @@ const STYLESHEET: &str = include_str!("html.css");
 /// Renders the complete document.
 pub fn page(fleet: &Fleet) -> String {
     let problems = fleet.all_problems();
+    let certificates = tables::client_certificates(&fleet.clusters, fleet.seen_at);
     let document = html! {
         (DOCTYPE)
         html lang="en" {
@@ -40,6 +41,10 @@ pub fn page(fleet: &Fleet) -> String {
                 @if !fleet.authorities.is_empty() {
                     h2 { "Certificate authorities" }
                     (table(&tables::authorities(fleet)))
+                }
+                @if !certificates.rows.is_empty() {
+                    h2 { "Client certificates" }
+                    (table(&certificates))
                 }
                 @if !fleet.talos_clusters.is_empty() {
                     h2 { "Backups of Talos clusters" }
@@ -77,7 +82,7 @@ fn header(fleet: &Fleet) -> Markup {
             ul.totals {
                 li { strong { (ready) " of " (clusters.len()) } "clusters ready" }
                 li { strong { (healthy) " of " (members) } "members healthy" }
-                li { strong { (size(bytes)) } "of data" }
+                li { strong { (size(bytes)) } "in database files" }
             }
         }
     }

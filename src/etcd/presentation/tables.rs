@@ -2,7 +2,7 @@
 
 use planner::{
     etcd_status::{Authority, Backup, Cluster, Fleet, Health, Member, TalosCluster, Timestamp},
-    units::{ago, duration, size, until},
+    units::{ago, count, duration, size, until},
     zones::ZoneTolerance,
 };
 
@@ -102,6 +102,29 @@ pub(crate) fn talos_clusters(fleet: &Fleet) -> Table {
     Table {
         columns: &["Backups", "Talos cluster", "Last backup"],
         rows: fleet.talos_clusters.iter().map(row).collect(),
+    }
+}
+
+pub(crate) fn client_certificates(clusters: &[Cluster], now: Timestamp) -> Table {
+    let rows = clusters.iter().flat_map(|cluster| {
+        cluster.client_certificates.iter().map(move |certificate| {
+            let user = Some(certificate.common_name.clone()).filter(|name| !name.is_empty());
+            vec![
+                Cell::Health(certificate.health),
+                certificate.name.as_str().into(),
+                cluster.name.as_str().into(),
+                text_or(user, "none"),
+                text_or(certificate.expires_at.map(|at| until(at.0, now.0)), "unknown"),
+                match &certificate.hosts[..] {
+                    [_, _, _, _, ..] => count(certificate.hosts.len(), "host").into(),
+                    hosts => hosts.join(", ").into(),
+                },
+            ]
+        })
+    });
+    Table {
+        columns: &["Health", "Client certificate", "Cluster", "User", "Expires", "Hosts"],
+        rows: rows.collect(),
     }
 }
 

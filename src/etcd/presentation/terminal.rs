@@ -3,6 +3,7 @@
 use planner::{
     etcd_cluster::names::TIMER_HELPER,
     etcd_status::{Action, Cluster, DoctorReport, Fleet, Problem, Timestamp},
+    problem::worst,
     units::{ago, size, until},
 };
 
@@ -20,8 +21,12 @@ pub fn headline(fleet: &Fleet) -> String {
 
 /// One row for each cluster and CA, followed by their problems.
 pub fn summary(fleet: &Fleet, style: Style) -> String {
-    let tables =
-        [tables::clusters(fleet), tables::authorities(fleet), tables::talos_clusters(fleet)];
+    let tables = [
+        tables::clusters(fleet),
+        tables::authorities(fleet),
+        tables::client_certificates(&fleet.clusters, fleet.seen_at),
+        tables::talos_clusters(fleet),
+    ];
     let tables = tables.into_iter().filter(|table| !table.rows.is_empty());
     let mut sections: Vec<String> = tables.map(|one| table(one, style)).collect();
     sections.extend(problems(&fleet.all_problems(), style));
@@ -72,6 +77,10 @@ pub fn cluster(cluster: &Cluster, now: Timestamp, style: Style) -> String {
         ));
     }
     let mut sections = vec![grid(&fields, style), table(tables::members(cluster, now), style)];
+    if !cluster.client_certificates.is_empty() {
+        sections
+            .push(table(tables::client_certificates(std::slice::from_ref(cluster), now), style));
+    }
     sections.extend(problems(&cluster.problems, style));
     sections.join("\n")
 }
@@ -115,6 +124,23 @@ pub fn diagnosis(
     }));
     lines.extend(recoveries.iter().map(|advice| format!("\n{}", advice.render(cli, ssh))));
     lines.join("\n") + "\n"
+}
+
+/// The findings of `doctor`, for `--json`.
+pub fn diagnosis_json(
+    cluster: &str,
+    DoctorReport { problems, checks, recoveries }: &DoctorReport,
+    cli: &str,
+    ssh: &dyn Fn(&str) -> String,
+) -> serde_json::Value {
+    let recoveries: Vec<_> = recoveries.iter().map(|advice| advice.render(cli, ssh)).collect();
+    serde_json::json!({
+        "cluster": cluster,
+        "health": worst(problems),
+        "problems": problems,
+        "checks": checks,
+        "recoveries": recoveries,
+    })
 }
 
 fn instructions(action: &Action, cli: &str, ssh: &dyn Fn(&str) -> String) -> Vec<String> {

@@ -16,6 +16,7 @@ fn label(verdict: Verdict) -> &'static str {
         Verdict::Recreate => "to recreate",
         Verdict::Overwrite => "to overwrite",
         Verdict::Changed => "changed since, and kept (--overwrite replaces them)",
+        Verdict::DeletedLater => "deleted again later, and skipped",
         Verdict::Leased => "with a lease, and skipped",
         Verdict::TooLarge => {
             "too large for a transaction, and skipped (raise max-request-bytes in extra_options)"

@@ -1,5 +1,7 @@
 //! The `etcd_backups` data source, which lists a cluster's backups in a bucket.
 
+use std::time::Duration;
+
 use futures::future::{BoxFuture, join_all};
 use model::{Attr, Diagnostic, Diagnostics, List, Model, Schema};
 use planner::{
@@ -8,6 +10,7 @@ use planner::{
         etcd_ansible, folder, near_misses,
     },
     config::descriptions::AWS_CREDENTIALS,
+    etcd_status::{WINDOWS_PERIOD, windows_period},
     name::Name,
     timestamp::rfc3339,
 };
@@ -47,6 +50,14 @@ pub(crate) struct Config {
     /// the deltas.
     #[tf(computed, nested)]
     recovery_windows: List<RecoveryWindow>,
+    /// How long before the latest backup `recovery_windows` start, if the bucket has more deltas
+    /// than one request lists. Each further day of deltas costs up to two requests. Default:
+    /// `"336h"` (14 days).
+    #[tf(optional)]
+    recovery_windows_period: Attr<String>,
+    /// The start of that period in RFC 3339 format, or `null` if all deltas were listed.
+    #[tf(computed)]
+    recovery_windows_since: Attr<String>,
     #[tf(block)]
     s3: Attr<S3Place>,
 }
@@ -134,6 +145,9 @@ impl DataSource<Config> for EtcdBackups {
             let place = config.s3.or_default();
             let mut diagnostics = near_misses(&place, &Attr::Null);
             diagnostics.extend(check_ca_certificate(&place));
+            if let Err(invalid) = period(config) {
+                diagnostics.push(invalid);
+            }
             diagnostics.extend(config.s3.known().map_or_default(S3Place::errors));
             diagnostics
         })
@@ -147,6 +161,13 @@ impl DataSource<Config> for EtcdBackups {
             }
         })
     }
+}
+
+fn period(config: &Config) -> Result<Duration, Diagnostic> {
+    let text = config.recovery_windows_period.as_deref().unwrap_or(WINDOWS_PERIOD);
+    windows_period(text).map_err(|detail| {
+        Diagnostic::error("Invalid period", detail).at(Config::RECOVERY_WINDOWS_PERIOD)
+    })
 }
 
 async fn find(config: &Config) -> Result<Config, Diagnostic> {
@@ -167,7 +188,8 @@ async fn find(config: &Config) -> Result<Config, Diagnostic> {
     let settings = place.checked(&mut Diagnostics::new());
     let bucket = Bucket::open(&settings, None).await.map_err(failed)?;
     let folder = folder(&settings.prefix, &name);
-    let mut catalogue = bucket.catalogue(&settings.prefix, &name).await.map_err(failed)?;
+    let catalogue = bucket.catalogue(&settings.prefix, &name, Some(period(config)?)).await;
+    let mut catalogue = catalogue.map_err(failed)?;
     bucket.read_manifests(&folder, &mut catalogue, &Lineage::default()).await.map_err(failed)?;
     let recovery_windows = match catalogue.delta_files {
         Some(_) => catalogue.windows().iter().rev().map(recovery_window).collect(),
@@ -224,6 +246,7 @@ async fn find(config: &Config) -> Result<Config, Diagnostic> {
         backups: backups.into_iter().map(|(_, backup)| backup).collect(),
         newest: newest.into(),
         recovery_windows,
+        recovery_windows_since: catalogue.deltas_since_s.map_or_default(time),
         ..config.clone()
     })
 }

@@ -1,5 +1,7 @@
 //! Takes and lists the backups of installed schedules for the controller.
 
+use std::time::Duration;
+
 use formats::{
     backup::{BucketCopy, Catalogue, ClusterIdentity, RestoreTestResult, talos::emptied_cluster},
     name::Name,
@@ -88,7 +90,10 @@ pub(crate) async fn list(
         let opened = open(&job, secrets.writing.as_ref()).await;
         let bucket = opened.map_err(store_failure)?;
         match bucket.as_ref().zip(job.s3.as_ref()) {
-            Some((bucket, s3)) => Some(bucket.catalogue(&s3.prefix, &job.cluster).await),
+            Some((bucket, s3)) => {
+                let period = request.windows_period_s.map(Duration::from_secs);
+                Some(bucket.catalogue(&s3.prefix, &job.cluster, period).await)
+            }
             None => None,
         }
     } else {
@@ -127,6 +132,7 @@ pub(crate) async fn list(
         total_bytes: backups.iter().map(|(_, size)| size).sum(),
         latest: latest.collect(),
         recovery_windows: windows.collect(),
+        windows_since_s: catalogue.deltas_since_s,
     })
 }
 

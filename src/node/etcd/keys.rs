@@ -23,13 +23,7 @@ impl Member {
     /// Connects to the local member, if it has quorum in the requested cluster.
     async fn open(root: &Root, request: &KeysRequest) -> Result<Self, Failed> {
         let query = request.etcd.clone().unwrap_or_default();
-        let mut client = connect(root, &query).await?;
-        let probe = client.get(PROBE_KEY, Some(GetOptions::new().with_count_only())).await;
-        let probe = probe.map_err(|error| etcd_failed(&query, &error))?;
-        if probe.header().is_none_or(|header| header.cluster_id() != request.cluster_id) {
-            let message = "the member now has another cluster ID, as after a restore";
-            return Err(Failed::invalid(&query.endpoint, message));
-        }
+        let (client, _) = connect_to_cluster(root, &query, request.cluster_id).await?;
         Ok(Self { client, query })
     }
 
@@ -79,6 +73,22 @@ impl Member {
         let response = self.client.txn(Txn::new().when(conditions).and_then(puts)).await;
         Ok(response.map_err(|error| etcd_failed(&self.query, &error))?.succeeded())
     }
+}
+
+/// A client and the current revision, if the local member has quorum in the requested cluster.
+pub(super) async fn connect_to_cluster(
+    root: &Root,
+    query: &EtcdQuery,
+    cluster_id: u64,
+) -> Result<(Client, i64), Failed> {
+    let mut client = connect(root, query).await?;
+    let probe = client.get(PROBE_KEY, Some(GetOptions::new().with_count_only())).await;
+    let probe = probe.map_err(|error| etcd_failed(query, &error))?;
+    let Some(header) = probe.header().filter(|header| header.cluster_id() == cluster_id) else {
+        let message = "the member now has another cluster ID, as after a restore";
+        return Err(Failed::invalid(&query.endpoint, message));
+    };
+    Ok((client, header.revision()))
 }
 
 fn fact(response: &TxnOpResponse) -> KeyFact {

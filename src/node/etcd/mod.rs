@@ -3,6 +3,7 @@
 pub(crate) mod compact;
 mod connections;
 pub(crate) mod copies;
+pub(crate) mod database;
 pub(crate) mod defragment;
 pub(crate) mod drain;
 pub(crate) mod etcdctl;

@@ -4,15 +4,15 @@ use tonic::{Request, Response, Streaming};
 
 use super::{
     call::{Call, panicked},
-    image, locks, restore,
+    commands, image, locks, member, restore,
     service::{Answer, Service},
     upload,
 };
 use crate::{
     backup, ensure,
-    etcd::{copies, keep_snapshot, keys, maintenance, membership, rbac, v2_store},
+    etcd::{copies, database, etcdctl, keep_snapshot, keys, membership, rbac, v2_store},
     failure::Failed,
-    imager, install, observe,
+    imager, install, logs, observe,
     pki::{ca, certificate},
     proto::{self as wire, node_server::Node},
     remove,
@@ -224,97 +224,49 @@ impl Node for Service {
         &self,
         request: Request<wire::AddLearnerRequest>,
     ) -> Answer<wire::AddLearnerResponse> {
-        let call = Call::new("AddLearner", &request);
-        let request = request.into_inner();
-        let call = call.of("", &request.peer_urls.join(","));
-        self.change_async(
-            call,
-            |root, _| async move { membership::add_learner(&root, &request).await },
-        )
-        .await
+        member::add_learner(self, request).await
     }
 
     async fn promote_learner(
         &self,
         request: Request<wire::MemberRequest>,
     ) -> Answer<wire::MemberResponse> {
-        let call = Call::new("PromoteLearner", &request);
-        let request = request.into_inner();
-        let call = call.of("", &format!("{:x}", request.member_id));
-        self.change_async(call, |root, _| async move {
-            let outcome = membership::promote(&root, &request).await?.into();
-            Ok(wire::MemberResponse { outcome })
-        })
-        .await
+        member::promote_learner(self, request).await
     }
 
     async fn remove_member(
         &self,
         request: Request<wire::MemberRequest>,
     ) -> Answer<wire::MemberResponse> {
-        let call = Call::new("RemoveMember", &request);
-        let request = request.into_inner();
-        let call = call.of("", &format!("{:x}", request.member_id));
-        self.change_async(call, |root, _| async move {
-            let outcome = membership::remove_member(&root, &request).await?.into();
-            Ok(wire::MemberResponse { outcome })
-        })
-        .await
+        member::remove_member(self, request).await
     }
 
     async fn move_leader(
         &self,
         request: Request<wire::MemberRequest>,
     ) -> Answer<wire::MemberResponse> {
-        let call = Call::new("MoveLeader", &request);
-        let request = request.into_inner();
-        let call = call.of("", &format!("{:x}", request.member_id));
-        self.change_async(call, |root, _| async move {
-            let outcome = membership::move_leader(&root, &request).await?.into();
-            Ok(wire::MemberResponse { outcome })
-        })
-        .await
+        member::move_leader(self, request).await
     }
 
     async fn update_member(
         &self,
         request: Request<wire::MemberRequest>,
     ) -> Answer<wire::MemberResponse> {
-        let call = Call::new("UpdateMember", &request);
-        let request = request.into_inner();
-        let call = call.of("", &format!("{:x}", request.member_id));
-        self.change_async(call, |root, _| async move {
-            let outcome = membership::update_member(&root, &request).await?.into();
-            Ok(wire::MemberResponse { outcome })
-        })
-        .await
+        member::update_member(self, request).await
     }
 
     async fn maintain(
         &self,
         request: Request<wire::MaintainRequest>,
     ) -> Answer<wire::MemberResponse> {
-        let call = Call::new("Maintain", &request);
-        let request = request.into_inner();
-        let call = call.of("", request.work().as_str_name());
-        self.change_async(call, |root, _| async move {
-            let outcome = maintenance::maintain(&root, &request).await?.into();
-            Ok(wire::MemberResponse { outcome })
-        })
-        .await
+        member::maintain(self, request).await
     }
 
     async fn compact(
         &self,
         request: Request<wire::CompactRequest>,
     ) -> Answer<wire::CompactResponse> {
-        let call = Call::new("Compact", &request);
-        let request = request.into_inner();
-        self.change_async(
-            call,
-            |root, _| async move { maintenance::compact(&root, &request).await },
-        )
-        .await
+        member::compact(self, request).await
     }
 
     async fn read_rbac(
@@ -328,23 +280,7 @@ impl Node for Service {
         &self,
         request: Request<wire::ChangeRbacRequest>,
     ) -> Answer<wire::MemberResponse> {
-        let call = Call::new("ChangeRbac", &request);
-        let request = request.into_inner();
-        let endpoint = request.etcd.as_ref().map_or("", |etcd| etcd.endpoint.as_str());
-        let subject = [
-            endpoint,
-            request.action().as_str_name(),
-            request.user.as_str(),
-            request.role.as_str(),
-        ];
-        let subject: Vec<&str> = subject.into_iter().filter(|part| !part.is_empty()).collect();
-        let call = call.of("", &subject.join(" "));
-        self.change_async(call, |root, _| async move {
-            Box::pin(rbac::change(&root, &request)).await?;
-            let outcome = wire::Outcome::Updated.into();
-            Ok(wire::MemberResponse { outcome })
-        })
-        .await
+        member::change_rbac(self, request).await
     }
 
     async fn read_keys(
@@ -355,11 +291,39 @@ impl Node for Service {
     }
 
     async fn put_keys(&self, request: Request<wire::KeysRequest>) -> Answer<wire::PutKeysResponse> {
-        let call = Call::new("PutKeys", &request);
-        let request = request.into_inner();
-        let call = call.of(&request.owner, "keys");
-        self.change_async(call, |root, _| async move { Box::pin(keys::put(&root, &request)).await })
-            .await
+        commands::put_keys(self, request).await
+    }
+
+    type ReadHistoryStream = database::HistoryStream;
+
+    async fn read_history(
+        &self,
+        request: Request<wire::ReadHistoryRequest>,
+    ) -> Answer<Self::ReadHistoryStream> {
+        commands::read_history(self, request).await
+    }
+
+    async fn read_usage(
+        &self,
+        request: Request<wire::ReadUsageRequest>,
+    ) -> Answer<wire::ReadUsageResponse> {
+        Ok(Response::new(database::usage(&self.root, request.into_inner()).await?))
+    }
+
+    type RunEtcdctlStream = etcdctl::OutputStream;
+
+    async fn run_etcdctl(
+        &self,
+        request: Request<Streaming<wire::RunEtcdctlRequest>>,
+    ) -> Answer<Self::RunEtcdctlStream> {
+        commands::run_etcdctl(self, request).await
+    }
+
+    async fn read_logs(
+        &self,
+        request: Request<wire::ReadLogsRequest>,
+    ) -> Answer<wire::ReadLogsResponse> {
+        Ok(Response::new(logs::read(&self.root, request.get_ref()).await?))
     }
 
     async fn find_v2_content(

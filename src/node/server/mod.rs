@@ -1,10 +1,12 @@
 //! The gRPC server that the provider calls over standard input and output.
 
 mod call;
+mod commands;
 mod dispatch;
 mod image;
 mod in_flight;
 mod locks;
+mod member;
 mod restore;
 mod serve;
 mod service;

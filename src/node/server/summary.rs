@@ -2,6 +2,7 @@
 
 use crate::{
     backup,
+    etcd::{database, etcdctl},
     imager::Built,
     proto::{
         AddLearnerResponse, BackUpClusterResponse, BackUpResponse, ClearJournalResponse,
@@ -73,6 +74,18 @@ impl Summary for PutKeysResponse {
     fn summary(&self) -> Option<String> {
         let count = self.was_put.iter().filter(|was_put| **was_put).count();
         (count > 0).then(|| format!("put {count}"))
+    }
+}
+
+impl Summary for database::HistoryStream {
+    fn summary(&self) -> Option<String> {
+        Some("sent the history".to_owned())
+    }
+}
+
+impl Summary for etcdctl::OutputStream {
+    fn summary(&self) -> Option<String> {
+        Some("started etcdctl".to_owned())
     }
 }
 

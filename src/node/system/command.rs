@@ -84,6 +84,13 @@ pub(crate) fn start_in(
     command.stdout(Stdio::null()).stderr(log).spawn().map_err(|error| not_started(program, &error))
 }
 
+/// Starts a command whose standard output the caller reads. It is killed when it is dropped.
+pub(crate) fn start(program: &str, arguments: &[&str]) -> Result<tokio::process::Child, Failed> {
+    let mut command = tokio::process::Command::from(command(program, arguments, None));
+    command.stdout(Stdio::piped()).stderr(Stdio::null()).kill_on_drop(true);
+    command.spawn().map_err(|error| not_started(program, &error))
+}
+
 #[expect(
     clippy::disallowed_methods,
     reason = "`finish` waits on the runtime, and `start_in` has its own thread"

@@ -87,13 +87,13 @@ mod soak {
         let site = Site::new("guide", vec![HostSpec::new(Release::Bookworm); 3])?;
         let newcomer = Newcomer::new(&site)?;
         let expected = get_started(&newcomer, |text| text)?;
-        let check = newcomer.read(&code(GUIDE, "## 5.", "shell")?[1]);
-        let health = site.hosts()[0].root_text(&["sh", "-c", &check])?;
-        assert_eq!(health.matches("is healthy").count(), 3, "{health}");
-
-        let commands = code(MAINTENANCE, "## Run etcdctl on a host", "shell")?.concat();
-        let health = site.hosts()[0].root_text(&["sh", "-ec", &commands])?;
-        assert_eq!(health.matches("is healthy").count(), 3, "{health}");
+        for command in [
+            code(GUIDE, "## 5.", "shell")?.remove(1),
+            code(MAINTENANCE, "## Run etcdctl", "shell")?.concat(),
+        ] {
+            let health = newcomer.follow(&command)?;
+            assert_eq!(health.text.matches("is healthy").count(), 3, "{health}");
+        }
         newcomer.follow("rm terraform.tfstate*")?.expect_ok();
         newcomer.follow(&code(RECOVERY, "## The state is lost", "shell")?[0])?.expect_ok();
         newcomer.follow("tofu plan -detailed-exitcode")?.expect_ok();

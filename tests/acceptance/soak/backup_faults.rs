@@ -155,7 +155,7 @@ fn a_store_with_its_own_ca_and_object_lock_takes_backups() -> Outcome {
     let (cluster, age) = (site.with("")?, Age::new(site.directory())?);
     let apply = |s3: &str, secret: &str, version: u8| {
         let s3 = s3.replace("var.backup_secret", &format!("{secret:?}"));
-        let lines = format!("secrets_version = {version}\n{s3}");
+        let lines = s3.replace("secrets_version = 1", &format!("secrets_version = {version}"));
         site.write("main.tf", &(cluster.clone() + &schedule(&age, &lines)))?;
         site.apply()
     };

@@ -7,6 +7,7 @@ mod baseline;
 mod ca;
 mod change;
 mod cluster;
+mod commands;
 mod dead_host;
 mod delta;
 mod disk;
@@ -121,6 +122,9 @@ pub enum Part {
     Deltas,
     /// `undo` of 1,000 keys from a backup of 2 GB. Needs 16 GB of disk.
     Undo,
+    /// `usage`, `history`, `undo`, `etcdctl`, `logs` and the bundle, with 200 MB and 2 GB. Needs 10
+    /// GB of disk.
+    Commands,
     /// Talos images.
     Images,
     /// A backup of a Talos cluster.
@@ -144,6 +148,9 @@ pub fn run(home: &Home, runs: usize, parts: &[Part], is_quick: bool) -> Result<F
     }
     if parts.contains(&Part::Undo) {
         disk::require("undo", undo::DISK_GB, &directories)?;
+    }
+    if parts.contains(&Part::Commands) {
+        disk::require("commands", commands::DISK_GB, &directories)?;
     }
     prerequisite::for_hosts(home)?;
     let home = &if is_quick { home.clone() } else { home.for_benchmarks() };
@@ -198,6 +205,9 @@ pub fn run(home: &Home, runs: usize, parts: &[Part], is_quick: bool) -> Result<F
     }
     if parts.contains(&Part::Undo) {
         undo::measure(runs, home, &provider, &archives, &mut figures)?;
+    }
+    if parts.contains(&Part::Commands) {
+        commands::measure(runs, home, &provider, &archives, &mut figures)?;
     }
     if parts.contains(&Part::Talos) {
         talos::measure(runs, home, &provider, &mut figures)?;

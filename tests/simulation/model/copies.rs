@@ -164,11 +164,7 @@ impl World {
         let deltas = self.list(&delta::folder(&s3.prefix, &job.cluster));
         let catalogue = Catalogue::new(self.list(&job.folder()), Some(deltas));
         let lineage = Lineage::latest_of(cluster_id);
-        let search = Search {
-            lineage: &lineage,
-            snapshot: None,
-            target: Some(delta::RecoveryTarget::Latest),
-        };
+        let search = Search::latest(&lineage);
         let point = catalogue.find(&search).map_err(|error| error.to_string()).map(|choice| {
             let manifest = &self.bucket.whole[&(job.folder() + &choice.snapshot.manifest())];
             let manifest: Manifest = serde_json::from_slice(manifest).expect("a manifest");

@@ -36,7 +36,7 @@ use std::{
     ops::RangeInclusive,
 };
 
-pub use self::search::Search;
+pub use self::search::{Search, skip_outside};
 use super::{
     delta::{Chains, Recovery, RecoveryTarget, Span, Unavailable, Window, select},
     history::Lineage,
@@ -59,6 +59,8 @@ pub struct Catalogue {
     pub delta_files: Option<Vec<Listed>>,
     /// Whether that listing omits deltas that a [`Search`] does not need.
     pub skips_deltas: bool,
+    /// Set if that listing omits all deltas before this time, in Unix seconds.
+    pub deltas_since_s: Option<i64>,
     backups: Vec<(BackupName, u64)>,
     snapshots: BTreeSet<BackupName>,
     chains: Chains,
@@ -132,6 +134,11 @@ impl Catalogue {
     /// The complete snapshots, oldest first.
     pub fn snapshots(&self) -> &BTreeSet<BackupName> {
         &self.snapshots
+    }
+
+    /// When the newest snapshot was taken that is not dated in the future, in Unix seconds.
+    pub fn newest_taken_s(&self) -> Option<i64> {
+        self.snapshots.iter().rfind(|name| !self.is_postdated(name)).map(|name| name.taken_s)
     }
 
     /// The complete snapshots and their sizes, newest first.

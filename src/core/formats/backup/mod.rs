@@ -21,12 +21,8 @@ mod secrets;
 pub mod talos;
 mod tiers;
 
-pub use crate::{
-    etcd::identity::{ClusterIdentity, Relation},
-    timestamp::rfc3339 as instant,
-};
 pub use ca_marker::CaMarker;
-pub use catalogue::{Catalogue, Choice, Search};
+pub use catalogue::{Catalogue, Choice, Search, skip_outside};
 pub use compression::Compression;
 pub use files::{DIRECTORIES, job_file, log_file, metrics_file, record_file, secrets_file};
 pub use history::{Fence, Lineage};
@@ -47,3 +43,8 @@ pub use retention::{
 };
 pub use secrets::{Credentials, SecretInventory, SecretName, Secrets, UnverifiedSecrets};
 pub use tiers::Tiers;
+
+pub use crate::{
+    etcd::identity::{ClusterIdentity, Relation},
+    timestamp::rfc3339 as instant,
+};

@@ -75,6 +75,11 @@ impl BackupName {
         format!("{}{}-{}-{}", text(MONTH_FOLDER), text(INSTANT), self.cluster_id, self.schedule)
     }
 
+    /// A path that sorts before the files of all backups from this time on.
+    pub fn lower_bound(taken_s: i64) -> String {
+        Self { taken_s, cluster_id: String::new(), schedule: String::new() }.stem()
+    }
+
     /// The encrypted snapshot.
     pub fn snapshot(&self) -> String {
         format!("{}{SNAPSHOT}", self.stem())

@@ -848,6 +848,110 @@ pub mod node_client {
             req.extensions_mut().insert(GrpcMethod::new("etcd_node.v1.Node", "PutKeys"));
             self.inner.unary(req, path, codec).await
         }
+        /// Streams the changes of some keys from the local member's database. Read-only; it takes no lock.
+        /// Fails with NOT_YET if a compaction has interfered.
+        pub async fn read_history(
+            &mut self,
+            request: impl tonic::IntoRequest<::messages::ReadHistoryRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<::messages::ReadHistoryResponse>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/ReadHistory",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "ReadHistory"));
+            self.inner.server_streaming(req, path, codec).await
+        }
+        /// Counts live data and history by prefix, in the same way. It returns no value.
+        pub async fn read_usage(
+            &mut self,
+            request: impl tonic::IntoRequest<::messages::ReadUsageRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::ReadUsageResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/ReadUsage",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "ReadUsage"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Runs etcdctl against the local member, until it exits or the caller disconnects. Unlike all
+        /// other calls, it must not be repeated.
+        pub async fn run_etcdctl(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<
+                Message = ::messages::RunEtcdctlRequest,
+            >,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<::messages::RunEtcdctlResponse>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/RunEtcdctl",
+            );
+            let mut req = request.into_streaming_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "RunEtcdctl"));
+            self.inner.streaming(req, path, codec).await
+        }
+        /// Reads the journals of some resources' units. Read-only.
+        pub async fn read_logs(
+            &mut self,
+            request: impl tonic::IntoRequest<::messages::ReadLogsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::ReadLogsResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/ReadLogs",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "ReadLogs"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Checks a member's data for v2 API content. Read-only; the member may be running.
         pub async fn find_v2_content(
             &mut self,

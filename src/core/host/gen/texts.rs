@@ -132,6 +132,7 @@ impl Sent for proto::ListBackupsResponse {
     fn make_printable(&mut self) {
         self.latest.make_printable();
         self.recovery_windows.make_printable();
+        self.windows_since_s.make_printable();
     }
 }
 impl Sent for proto::RecoveryWindow {
@@ -581,6 +582,76 @@ impl Sent for proto::KeyFact {
 impl Sent for proto::PutKeysResponse {
     fn make_printable(&mut self) {
         self.was_put.make_printable();
+    }
+}
+impl Sent for proto::ReadHistoryResponse {
+    fn make_printable(&mut self) {
+        self.changes.make_printable();
+        self.bounds.make_printable();
+    }
+}
+impl Sent for proto::KeyChange {
+    fn make_printable(&mut self) {
+        self.key.make_printable();
+        self.value.make_printable();
+    }
+}
+impl Sent for proto::HistoryBounds {
+    fn make_printable(&mut self) {
+        self.omitted.make_printable();
+    }
+}
+impl Sent for proto::ReadUsageResponse {
+    fn make_printable(&mut self) {
+        self.total.make_printable();
+        self.selected.make_printable();
+        self.groups.make_printable();
+        self.subgroups.make_printable();
+    }
+}
+impl Sent for proto::KeyGroup {
+    fn make_printable(&mut self) {
+        self.prefix.make_printable();
+    }
+}
+impl Sent for proto::run_etcdctl_request::Part {
+    fn make_printable(&mut self) {
+        match self {
+            Self::Command(value) => value.make_printable(),
+            Self::Input(value) => value.make_printable(),
+        }
+    }
+}
+impl Sent for proto::EtcdctlCommand {
+    fn make_printable(&mut self) {
+        self.cluster.make_printable();
+        self.arguments.make_printable();
+    }
+}
+impl Sent for proto::RunEtcdctlResponse {
+    fn make_printable(&mut self) {
+        self.part.make_printable();
+    }
+}
+impl Sent for proto::run_etcdctl_response::Part {
+    fn make_printable(&mut self) {
+        match self {
+            Self::Output(value) => value.make_printable(),
+            Self::Errors(value) => value.make_printable(),
+            Self::ExitCode(value) => value.make_printable(),
+        }
+    }
+}
+impl Sent for proto::ReadLogsResponse {
+    fn make_printable(&mut self) {
+        self.entries.make_printable();
+    }
+}
+impl Sent for proto::LogEntry {
+    fn make_printable(&mut self) {
+        self.unit.make_printable();
+        self.level.make_printable();
+        self.text.make_printable();
     }
 }
 impl Sent for proto::CreateCertificateRequestResponse {

@@ -571,6 +571,9 @@ pub struct ListBackupsRequest {
     /// The maximum length of `latest`.
     #[prost(uint32, tag = "3")]
     pub limit: u32,
+    /// How long before the newest backup the recovery windows start. If unset, no delta is listed.
+    #[prost(uint64, optional, tag = "4")]
+    pub windows_period_s: ::core::option::Option<u64>,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -586,6 +589,9 @@ pub struct ListBackupsResponse {
     /// Newest first, and at most as many as backups. Empty unless the schedule saves deltas.
     #[prost(message, repeated, tag = "4")]
     pub recovery_windows: ::prost::alloc::vec::Vec<RecoveryWindow>,
+    /// Set if there are deltas before this time, which the windows omit.
+    #[prost(int64, optional, tag = "5")]
+    pub windows_since_s: ::core::option::Option<i64>,
 }
 /// A span in which every revision can be restored.
 #[allow(clippy::all)]
@@ -2450,6 +2456,209 @@ pub struct PutKeysResponse {
     /// For each entry, in order, whether it was written.
     #[prost(bool, repeated, tag = "1")]
     pub was_put: ::prost::alloc::vec::Vec<bool>,
+}
+/// The database of the local member, which is read from its file.
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct MemberDatabase {
+    #[prost(string, tag = "1")]
+    pub data_path: ::prost::alloc::string::String,
+    /// If set, the member must have quorum, and the read includes every acknowledged write.
+    #[prost(message, optional, tag = "2")]
+    pub etcd: ::core::option::Option<EtcdQuery>,
+    /// etcd's cluster ID, which is compared if `etcd` is set.
+    #[prost(uint64, tag = "3")]
+    pub cluster_id: u64,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReadHistoryRequest {
+    #[prost(string, tag = "1")]
+    pub owner: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "2")]
+    pub database: ::core::option::Option<MemberDatabase>,
+    /// The keys that start with any of these.
+    #[prost(bytes = "vec", repeated, tag = "3")]
+    pub prefixes: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
+    /// The changes after this revision, or after the compacted one if that is later.
+    #[prost(int64, tag = "4")]
+    pub after: i64,
+    /// Later puts are omitted.
+    #[prost(int64, tag = "5")]
+    pub puts_until: i64,
+    #[prost(bool, tag = "6")]
+    pub with_deletions: bool,
+    /// Also send the put of each key that existed at `after`, unless that revision is compacted.
+    #[prost(bool, tag = "7")]
+    pub with_state: bool,
+    #[prost(bool, tag = "8")]
+    pub with_values: bool,
+    /// Only the newest changes of this many revisions.
+    #[prost(uint64, optional, tag = "9")]
+    pub max_revisions: ::core::option::Option<u64>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ReadHistoryResponse {
+    /// Newest first.
+    #[prost(message, repeated, tag = "1")]
+    pub changes: ::prost::alloc::vec::Vec<KeyChange>,
+    /// Only in the last message. Without it, the changes must be discarded.
+    #[prost(message, optional, tag = "2")]
+    pub bounds: ::core::option::Option<HistoryBounds>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct KeyChange {
+    #[prost(int64, tag = "1")]
+    pub revision: i64,
+    #[prost(bytes = "vec", tag = "2")]
+    pub key: ::prost::alloc::vec::Vec<u8>,
+    /// Unset for a deletion.
+    #[prost(bytes = "vec", optional, tag = "3")]
+    pub value: ::core::option::Option<::prost::alloc::vec::Vec<u8>>,
+    #[prost(bool, tag = "4")]
+    pub has_lease: bool,
+}
+#[allow(clippy::all)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct HistoryBounds {
+    /// The oldest revision that can be read.
+    #[prost(int64, tag = "1")]
+    pub compacted: i64,
+    /// The newest one.
+    #[prost(int64, tag = "2")]
+    pub revision: i64,
+    /// The newest revision that `max_revisions` has omitted.
+    #[prost(int64, optional, tag = "3")]
+    pub omitted: ::core::option::Option<i64>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReadUsageRequest {
+    #[prost(message, optional, tag = "1")]
+    pub database: ::core::option::Option<MemberDatabase>,
+    /// Only the keys that start with this are grouped. May be empty.
+    #[prost(bytes = "vec", tag = "2")]
+    pub prefix: ::prost::alloc::vec::Vec<u8>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ReadUsageResponse {
+    /// Without a prefix.
+    #[prost(message, optional, tag = "1")]
+    pub total: ::core::option::Option<KeyGroup>,
+    #[prost(message, optional, tag = "2")]
+    pub selected: ::core::option::Option<KeyGroup>,
+    /// The largest and the most rewritten groups, one and two segments below the prefix.
+    #[prost(message, repeated, tag = "3")]
+    pub groups: ::prost::alloc::vec::Vec<KeyGroup>,
+    #[prost(message, repeated, tag = "4")]
+    pub subgroups: ::prost::alloc::vec::Vec<KeyGroup>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct KeyGroup {
+    #[prost(bytes = "vec", tag = "1")]
+    pub prefix: ::prost::alloc::vec::Vec<u8>,
+    #[prost(uint64, tag = "2")]
+    pub keys: u64,
+    #[prost(uint64, tag = "3")]
+    pub live_bytes: u64,
+    #[prost(uint64, tag = "4")]
+    pub history_bytes: u64,
+    #[prost(uint64, tag = "5")]
+    pub old_revisions: u64,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RunEtcdctlRequest {
+    #[prost(oneof = "run_etcdctl_request::Part", tags = "1, 2")]
+    pub part: ::core::option::Option<run_etcdctl_request::Part>,
+}
+/// Nested message and enum types in `RunEtcdctlRequest`.
+pub mod run_etcdctl_request {
+    #[allow(clippy::all)]
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Part {
+        /// The first message.
+        #[prost(message, tag = "1")]
+        Command(super::EtcdctlCommand),
+        /// Standard input, which ends with the stream.
+        #[prost(bytes, tag = "2")]
+        Input(::prost::alloc::vec::Vec<u8>),
+    }
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EtcdctlCommand {
+    #[prost(string, tag = "1")]
+    pub cluster: ::prost::alloc::string::String,
+    /// Never logged.
+    #[prost(bytes = "vec", repeated, tag = "2")]
+    pub arguments: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RunEtcdctlResponse {
+    #[prost(oneof = "run_etcdctl_response::Part", tags = "1, 2, 3")]
+    pub part: ::core::option::Option<run_etcdctl_response::Part>,
+}
+/// Nested message and enum types in `RunEtcdctlResponse`.
+pub mod run_etcdctl_response {
+    #[allow(clippy::all)]
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Part {
+        #[prost(bytes, tag = "1")]
+        Output(::prost::alloc::vec::Vec<u8>),
+        #[prost(bytes, tag = "2")]
+        Errors(::prost::alloc::vec::Vec<u8>),
+        /// The last message. 128 and the signal's number if etcdctl was killed.
+        #[prost(uint32, tag = "3")]
+        ExitCode(u32),
+    }
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReadLogsRequest {
+    /// The resources whose units are read, such as "etcd_cluster/k8s".
+    #[prost(string, repeated, tag = "1")]
+    pub owners: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The period, in Unix seconds.
+    #[prost(int64, tag = "2")]
+    pub since_s: i64,
+    #[prost(int64, optional, tag = "3")]
+    pub until_s: ::core::option::Option<i64>,
+    /// The maximum number of entries. The newest are returned.
+    #[prost(uint32, tag = "4")]
+    pub limit: u32,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ReadLogsResponse {
+    /// Newest first.
+    #[prost(message, repeated, tag = "1")]
+    pub entries: ::prost::alloc::vec::Vec<LogEntry>,
+    /// Whether a limit has omitted older entries.
+    #[prost(bool, tag = "2")]
+    pub is_truncated: bool,
+    /// The number of lines that were omitted because their format is unknown.
+    #[prost(uint32, tag = "3")]
+    pub unknown_lines: u32,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LogEntry {
+    #[prost(int64, tag = "1")]
+    pub at_us: i64,
+    #[prost(string, tag = "2")]
+    pub unit: ::prost::alloc::string::String,
+    /// Such as "info" or "warn".
+    #[prost(string, tag = "3")]
+    pub level: ::prost::alloc::string::String,
+    /// The message, and the fields that are known to hold no key, value or secret.
+    #[prost(string, tag = "4")]
+    pub text: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

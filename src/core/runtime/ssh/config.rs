@@ -128,6 +128,10 @@ pub struct LoginConfig {
     pub port: Attr<i64>,
 }
 
+impl LoginConfig {
+    pub(super) const DEFAULT_USER: &str = "root";
+}
+
 /// An attribute, its environment variable, and its value.
 type Variable<'a> = (AttributeName, &'static str, &'a mut Attr<String>);
 

@@ -2,27 +2,31 @@
 
 mod config;
 mod openssh;
+mod paths;
 #[cfg(test)]
 mod properties;
+mod record;
 mod settings;
 
 use std::{
     collections::BTreeMap,
     env,
-    path::{Path as FilePath, PathBuf},
     sync::{Arc, Mutex},
+    time::Duration,
 };
 
+use formats::mutex::lock_ignoring_poison;
 use host::{FirstUse, Identity, SshTarget};
 use model::{Diagnostic, Diagnostics};
 use planning::config::node::NodeConfig;
 
-use self::config::NamedProfile;
+use self::{config::NamedProfile, record::RecordedProfile};
 pub use self::{
     config::{Connection, JumpHostConfig, LoginConfig, SshConfig},
+    paths::expand_home,
+    record::{Omitted, Record},
     settings::Settings,
 };
-use formats::mutex::lock_ignoring_poison;
 
 /// What identifies a machine within one run: host, port, profile and `machine`.
 type MachineKey = (String, Option<i64>, Option<String>, Option<String>);
@@ -32,6 +36,7 @@ pub struct Logins {
     default: Settings,
     profiles: BTreeMap<String, Settings>,
     pins: Mutex<BTreeMap<MachineKey, FirstUse>>,
+    record: Record,
 }
 
 impl Logins {
@@ -41,23 +46,51 @@ impl Logins {
         let block = block.with_environment(|name| env::var(name).ok());
         let mut default = Settings::read(&block, &SshConfig::SSH.into(), diagnostics);
         default.is_read_only = config.is_read_only();
+        let mut record = Record { default: RecordedProfile::of(&block), ..Record::default() };
         let mut profiles = BTreeMap::new();
         for (index, block) in config.ssh_profile.elements().enumerate() {
             let path = SshConfig::SSH_PROFILE.index(index);
             let name = block.name.or_default();
             let mut settings = Settings::read(&block.connection, &path, diagnostics);
             settings.is_read_only = default.is_read_only;
+            record.profiles.insert(name.clone(), RecordedProfile::of(&block.connection));
             if profiles.insert(name.clone(), settings).is_some() {
                 let detail = format!("ssh_profile \"{name}\" is defined more than once.");
                 diagnostics.error(path.member(NamedProfile::NAME), "Duplicate SSH profile", detail);
             }
         }
-        Self { default, profiles, pins: Mutex::default() }
+        Self { default, profiles, pins: Mutex::default(), record }
     }
 
-    /// The only login of a CLI command.
-    pub fn of_command(settings: Settings) -> Self {
-        Self { default: settings, profiles: BTreeMap::new(), pins: Mutex::default() }
+    /// The logins of a CLI command: its `options`, then the environment, then the `record` of an
+    /// apply, and then the OpenSSH configuration.
+    ///
+    /// # Errors
+    /// The OpenSSH configuration cannot be read.
+    pub fn of_command(
+        options: &Connection,
+        connect_timeout: Option<Duration>,
+        record: Option<&Record>,
+    ) -> Result<Self, String> {
+        let settings = |recorded: Option<&RecordedProfile>| {
+            let recorded = recorded.map(RecordedProfile::block);
+            Settings::of_command(options.clone(), connect_timeout, recorded.as_ref())
+        };
+        let mut profiles = BTreeMap::new();
+        for (name, profile) in record.iter().flat_map(|record| &record.profiles) {
+            profiles.insert(name.clone(), settings(Some(profile))?);
+        }
+        let default = settings(record.map(|record| &record.default))?;
+        Ok(Self { default, profiles, pins: Mutex::default(), record: Record::default() })
+    }
+
+    /// What an apply stores, so that commands can log in as it did.
+    pub fn record(&self) -> &Record {
+        &self.record
+    }
+
+    pub fn has_profile(&self, name: &str) -> bool {
+        self.profiles.contains_key(name)
     }
 
     /// How to reach a node. A diagnostic points at an attribute of the node.
@@ -151,15 +184,5 @@ pub fn is_missing(identity: &Identity) -> bool {
         // This identity only signs with the keys that key files select, so it is no credential of
         // its own.
         Identity::AgentSelection { .. } => true,
-    }
-}
-
-/// Expands a leading `~/` to the home directory.
-pub fn expand_home(path: &str) -> PathBuf {
-    let path = formats::text::line(path);
-    let home = env::var_os("HOME").filter(|home| !home.is_empty());
-    match (path.strip_prefix("~/"), home) {
-        (Some(rest), Some(home)) => FilePath::new(&home).join(rest),
-        _ => PathBuf::from(path),
     }
 }

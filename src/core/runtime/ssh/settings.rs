@@ -3,6 +3,7 @@
 //! The order of precedence is: a value of the node, these settings, the OpenSSH configuration, and
 //! the default.
 
+mod command;
 mod export;
 
 use std::{env, path::PathBuf, sync::Arc, time::Duration};
@@ -19,11 +20,9 @@ use planning::config::{
 
 use super::{
     config::{Connection, JumpHostConfig, LoginConfig, SshConfig},
-    expand_home,
     openssh::{ConfigFile, HostConfig, Query},
+    paths::expand_home,
 };
-
-const DEFAULT_USER: &str = "root";
 
 /// The keys that are tried if no credential is configured.
 const DEFAULT_KEY_FILES: [&str; 3] = ["~/.ssh/id_ed25519", "~/.ssh/id_ecdsa", "~/.ssh/id_rsa"];
@@ -42,6 +41,8 @@ pub struct Settings {
     jump_hosts: Vec<JumpHost>,
     proxy_command: Option<String>,
     config: Option<ConfigFile>,
+    /// Whether a route in `config` replaces `jump_hosts`, which are then those of a record.
+    prefers_config_route: bool,
     pub(super) trusts_first_use: bool,
     pub(super) is_read_only: bool,
 }
@@ -52,6 +53,8 @@ struct Login {
     user: Option<String>,
     port: Option<u16>,
     keys: Vec<Identity>,
+    /// The keys of an apply. A command tries them first, and they hide no others.
+    recorded_keys: Vec<Identity>,
     passphrase: Option<Secret>,
     password: Option<Secret>,
     agent: Option<bool>,
@@ -121,38 +124,10 @@ impl Settings {
             jump_hosts,
             proxy_command: proxy_command.map(str::to_owned),
             config: config.map(|file| ConfigFile::new(expand_home(file))),
+            prefers_config_route: false,
             trusts_first_use: block.trust_on_first_use.is_true(),
             is_read_only: false,
         }
-    }
-
-    /// The default connect timeout of a command.
-    pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(5);
-
-    /// The settings of a command. Unlike the provider, a command reads `~/.ssh/config` by default,
-    /// and offers the agent's keys in addition to a named one.
-    ///
-    /// # Errors
-    /// The OpenSSH configuration cannot be read.
-    pub fn of_command(
-        options: Connection,
-        connect_timeout: Option<Duration>,
-    ) -> Result<Self, String> {
-        let mut block = options.with_environment(|name| env::var(name).ok());
-        if block.config_file.is_null() && expand_home("~/.ssh/config").is_file() {
-            block.config_file = "~/.ssh/config".into();
-        }
-        let mut settings = Self::read(&block, &SshConfig::SSH.into(), &mut Diagnostics::new());
-        settings.is_read_only = SshConfig::default().is_read_only();
-        if let Some(config) = &settings.config {
-            config.text()?;
-        }
-        if !settings.login.keys.is_empty() && agent_socket().is_some() {
-            settings.login.agent = Some(true);
-        }
-        settings.connect_timeout = connect_timeout;
-        settings.command_timeout = Some(Self::COMMAND_TIMEOUT);
-        Ok(settings)
     }
 
     /// How to reach a node. Its `ssh_profile` is the caller's concern.
@@ -168,16 +143,21 @@ impl Settings {
         let host_key = node.host_key.as_deref().map(str::parse::<HostKey>).transpose();
         let host_key =
             host_key.map_err(|error| bad(NodeConfig::HOST_KEY, format!("It is {error}.")))?;
+        let has_route = !self.jump_hosts.is_empty() || self.proxy_command.is_some();
         let query = Query {
             host: host.to_owned(),
             user: node.user.clone().or_else(|| self.login.user.clone()),
             port: port.or(self.login.port),
-            default_user: Some(DEFAULT_USER),
-            ignores_route: !self.jump_hosts.is_empty() || self.proxy_command.is_some(),
+            default_user: Some(LoginConfig::DEFAULT_USER),
+            ignores_route: has_route && !self.prefers_config_route,
         };
         let config = self.resolve(&query).map_err(|why| bad(NodeConfig::HOST, why))?;
-        let route =
-            if query.ignores_route { self.configured_route() } else { self.route_to(&config, 0) };
+        let config_has_route = !config.jump_hosts.is_empty() || config.proxy_command.is_some();
+        let route = if !query.ignores_route && config_has_route {
+            self.route_to(&config, 0)
+        } else {
+            self.configured_route()
+        };
         let mut profile = Profile::new(&config.user);
         (profile.bastion, profile.proxy_command) =
             route.map_err(|why| bad(NodeConfig::HOST, why))?;
@@ -220,7 +200,7 @@ impl Settings {
                 host: hop.host.clone(),
                 user: hop.login.user.clone(),
                 port: hop.login.port,
-                default_user: Some(DEFAULT_USER),
+                default_user: Some(LoginConfig::DEFAULT_USER),
                 ignores_route: last.is_some() || command.is_some(),
             };
             let config = self.resolve(&query)?;
@@ -246,6 +226,7 @@ impl Settings {
         // route.
         let login = Login {
             keys: self.login.keys.clone(),
+            recorded_keys: self.login.recorded_keys.clone(),
             passphrase: self.login.passphrase.clone(),
             agent: self.login.agent,
             known_hosts: self.login.known_hosts.clone(),
@@ -314,6 +295,7 @@ impl Login {
             user: block.user.as_deref().map(|user| trim_value(user).to_owned()),
             port,
             keys: file.into_iter().chain(inline).collect(),
+            recorded_keys: Vec::new(),
             passphrase,
             password: secret(&block.password),
             agent: block.agent.cloned(),
@@ -336,6 +318,8 @@ impl Login {
             let files = DEFAULT_KEY_FILES.map(expand_home).into_iter();
             identities.extend(files.filter(|path| path.is_file()).map(key_file));
         }
+        identities.retain(|identity| !self.recorded_keys.contains(identity));
+        identities.splice(..0, self.recorded_keys.iter().cloned());
         let socket = config.identity_agent.clone().unwrap_or_else(agent_socket);
         let offers_all = self.agent.unwrap_or(!has_credential) && !config.identities_only;
         identities.extend(match (self.agent, socket) {

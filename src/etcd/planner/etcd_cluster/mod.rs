@@ -27,6 +27,7 @@ pub mod takeover;
 
 pub use blocker::{Blocker, Discard, Location, Misplaced, Obstacle, Split, Unsafe};
 pub use change::Desired;
+pub use diagnose::warn_if_still_full;
 pub(crate) use formats::pki::role::is_reserved;
 pub use formats::pki::role::{Role, common_name, is_scope, may_have};
 pub use plan::Plan;

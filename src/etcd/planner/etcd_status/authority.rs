@@ -2,12 +2,12 @@
 
 use serde::Serialize;
 
-use super::{dependent::Backup, timestamp::Timestamp};
+use super::{cluster::Cluster, dependent::Backup, timestamp::Timestamp};
 use crate::{
     etcd_step_ca::{Desired, usable_ca},
     lifecycle::problems,
     observation::{facts::CaFact, observed::Observed},
-    problem::{Health, Problem, worst},
+    problem::{Health, Problem, ProblemKind, worst},
     zones::ZoneTolerance,
 };
 
@@ -83,6 +83,23 @@ impl Authority {
             expires_at: expires_ms.map(Timestamp),
             problems,
         }
+    }
+
+    /// A CA whose host SSH does not reach may still sign. It is known to be down once the members
+    /// of one of its `clusters` cannot reach it either.
+    #[must_use]
+    pub fn as_seen_by<'a>(mut self, clusters: impl IntoIterator<Item = &'a Cluster>) -> Self {
+        let mut problems = clusters.into_iter().flat_map(|cluster| &cluster.problems);
+        if problems.any(|problem| problem.kind == ProblemKind::CaUnreachable) {
+            for problem in &mut self.problems {
+                if problem.kind == ProblemKind::HostsUnreachable {
+                    problem.kind = ProblemKind::CaHostDown;
+                    problem.health = problem.kind.definition().health;
+                }
+            }
+            self.health = worst(&self.problems);
+        }
+        self
     }
 }
 

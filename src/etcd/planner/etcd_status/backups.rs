@@ -1,8 +1,22 @@
 //! The reports of the `backup` and `backups` commands.
 
+use std::time::Duration;
+
+use formats::duration;
 use serde::Serialize;
 
 use super::timestamp::Timestamp;
+
+/// How long before the newest backup a listing of the recovery windows starts by default. A year of
+/// deltas takes 600 requests.
+pub const WINDOWS_PERIOD: &str = "336h";
+
+/// Parses such a period.
+pub fn windows_period(text: &str) -> Result<Duration, String> {
+    let invalid =
+        || format!("{text:?} is not a duration, such as 720h.{}", duration::spelling(text));
+    duration::milliseconds(text).map(Duration::from_millis).ok_or_else(invalid)
+}
 
 /// The result of `backup` for one schedule, or for a cluster that has none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -34,6 +48,8 @@ pub struct BackupListing {
     pub backups: Vec<StoredBackup>,
     /// Newest first. The space between two of them is a gap.
     pub recovery_windows: Vec<RecoveryWindow>,
+    /// Set if there are earlier deltas, which the windows omit.
+    pub recovery_windows_since: Option<Timestamp>,
     /// Why they could not be listed.
     pub error: Option<String>,
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 use super::{
-    dependent::{Backup, Dependent},
+    dependent::{Backup, ClientCertificate, Dependent},
     timestamp::Timestamp,
 };
 use crate::{
@@ -62,6 +62,8 @@ pub struct Cluster {
     pub next_expiry: Option<Expiry>,
     /// The latest backup of each enabled schedule.
     pub backups: Vec<Backup>,
+    /// Its `etcd_client_certificate` resources, sorted by name.
+    pub client_certificates: Vec<ClientCertificate>,
     /// The drift that the next plan reports.
     pub drift: Vec<String>,
     /// Sorted by node key.
@@ -138,10 +140,15 @@ impl Cluster {
             alarms: alarms.into_iter().collect(),
             next_expiry: next_expiry(desired, observed),
             backups: dependents.iter().filter_map(|dependent| dependent.backup.clone()).collect(),
+            client_certificates: dependents
+                .iter()
+                .filter_map(|one| one.certificate.clone())
+                .collect(),
             members: desired.nodes.keys().map(|key| member(desired, observed, key)).collect(),
             problems: Vec::new(),
             drift: diagnosis.drift(),
         };
+        cluster.client_certificates.sort_by(|one, other| one.name.cmp(&other.name));
         let mut problems = diagnosis.problems;
         problems.extend(dependents.iter().flat_map(|dependent| dependent.problems.clone()));
         cluster.problems = sorted(problems);

@@ -14,11 +14,11 @@ use crate::{
         problems,
     },
     observation::observed::Observed,
-    problem::{Problem, ProblemKind},
+    problem::{Health, Problem, ProblemKind, worst},
 };
 
 /// A subject that `doctor` has checked in this run, or was unable to check.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Check {
     pub subject: String,
     /// Why it was not checked.
@@ -32,7 +32,22 @@ pub struct Dependent {
     pub problems: Vec<Problem>,
     /// Set for an enabled backup schedule.
     pub backup: Option<Backup>,
+    /// Set for a client certificate.
+    pub certificate: Option<ClientCertificate>,
     pub check: Option<Check>,
+}
+
+/// The status of an `etcd_client_certificate`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct ClientCertificate {
+    pub name: String,
+    /// The worst health among its problems, which its cluster lists.
+    pub health: Health,
+    /// The etcd user. Empty for none.
+    pub common_name: String,
+    pub hosts: Vec<String>,
+    /// The earliest expiry on these hosts. `None` if none was observed.
+    pub expires_at: Option<Timestamp>,
 }
 
 /// The latest backup of a schedule.
@@ -96,6 +111,7 @@ impl Dependent {
         let subject = format!("backups in {}", desired.location());
         Self {
             problems: prefixed(desired, problems),
+            certificate: None,
             check: desired.is_enabled.then_some(Check { subject, obstacle }),
             backup: desired.is_enabled.then(|| Backup {
                 schedule: desired.name.to_string(),
@@ -116,8 +132,19 @@ impl Dependent {
         observed: &Observed,
     ) -> Self {
         let subject = format!("client certificate {}", desired.name);
+        let problems = problems::all(desired, observed);
+        let hosts = desired.nodes.keys().filter_map(|key| observed.host(key));
+        let facts = hosts.filter_map(|host| host.certificates.get(&desired.certificate_file));
+        let valid = facts.filter(|fact| fact.present && fact.error.is_empty());
         Self {
-            problems: prefixed(desired, problems::all(desired, observed)),
+            certificate: Some(ClientCertificate {
+                name: desired.name.to_string(),
+                health: worst(&problems),
+                common_name: desired.common_name.clone(),
+                hosts: desired.nodes.values().map(|node| node.host.clone()).collect(),
+                expires_at: valid.map(|fact| Timestamp(fact.ends_ms())).min(),
+            }),
+            problems: prefixed(desired, problems),
             backup: None,
             check: Some(Check { subject, obstacle: unobserved(desired, observed) }),
         }
@@ -138,7 +165,9 @@ impl Dependent {
             (Some(desired), Some(Ok(rules))) => etcd_rbac::drift(desired, &rules)
                 .into_iter()
                 .map(|sentence| {
-                    Problem::repairable(ProblemKind::Drift, sentence).prefixed("etcd_rbac")
+                    Problem::repairable(ProblemKind::Drift, sentence)
+                        .naming_keys()
+                        .prefixed("etcd_rbac")
                 })
                 .collect(),
             (Some(_), Some(Err(why))) => {
@@ -152,7 +181,7 @@ impl Dependent {
             _ => Vec::new(),
         };
         let check = Some(Check { subject: "users and roles".to_owned(), obstacle });
-        Self { problems, backup: None, check }
+        Self { problems, check, ..Self::default() }
     }
 }
 

@@ -41,6 +41,17 @@ pub struct DoctorReport {
     pub recoveries: Vec<Advice>,
 }
 
+impl DoctorReport {
+    /// The report for a support bundle.
+    #[must_use]
+    pub fn without_key_names(&self) -> Self {
+        let mut problems: Vec<_> =
+            self.problems.iter().cloned().map(Problem::without_key_names).collect();
+        problems.dedup();
+        Self { problems, ..self.clone() }
+    }
+}
+
 /// The copies of the data of a cluster that may need a recovery, and what to do. `buckets` adds to
 /// what its hosts have reported. `rekeyed_hosts` present another host key than the state has.
 pub fn advise(
@@ -197,6 +208,7 @@ fn unit_failure(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<Probl
     let node = desired.label(key);
     let problem = |line| {
         Problem::new(ProblemKind::MemberUnhealthy, format!("{node}: {unit} logged: {line}"))
+            .naming_keys()
             .without_remedy()
     };
     let mut problems: Vec<Problem> = log.lines().map(problem).collect();

@@ -11,6 +11,7 @@ use crate::{
 pub(super) fn schedule() -> Dependent {
     Dependent {
         problems: Vec::new(),
+        certificate: None,
         check: None,
         backup: Some(Backup {
             schedule: "k8s".to_owned(),

@@ -50,7 +50,10 @@ impl Fleet {
     /// no further failure comes first.
     pub fn headline(&self) -> Option<Problem> {
         let worst = self.all_problems().into_iter().next();
-        let is_critical = self.health == Health::Critical;
+        // The replacement of a dead host repairs both its member and its CA.
+        let is_critical = self.all_problems().iter().any(|problem| {
+            problem.health == Health::Critical && problem.kind != ProblemKind::CaHostDown
+        });
         let exposed = self.clusters.iter().filter(|cluster| {
             let (healthy, total) = cluster.healthy_of_total();
             cluster.tolerated_failures == 0 && (1..total).contains(&healthy)
@@ -75,11 +78,16 @@ impl Fleet {
             sentence,
         );
         let unreachable_ca = self.authorities.iter().find(|ca| {
-            ca.problems.iter().any(|problem| problem.kind == ProblemKind::HostsUnreachable)
+            let kinds = [ProblemKind::HostsUnreachable, ProblemKind::CaHostDown];
+            ca.problems.iter().any(|problem| kinds.contains(&problem.kind))
         });
         let for_ca = unreachable_ca.map(|ca| {
             if ca.standbys.is_empty() {
-                format!(" Before that, recover CA {}.", ca.name)
+                format!(
+                    " CA {} must sign for it, and has no standby: see \"Recover a lost CA\" in the \
+                     guide \"Disaster recovery\".",
+                    ca.name
+                )
             } else {
                 format!(" Do the same in the nodes of CA {}, which must sign for it.", ca.name)
             }
@@ -118,7 +126,10 @@ mod tests {
     use serde_json::Value;
 
     use crate::{
-        etcd_status::fixture::{cluster, fleet},
+        etcd_status::{
+            ClientCertificate,
+            fixture::{cluster, fleet},
+        },
         problem::{Problem, ProblemKind},
     };
 
@@ -138,6 +149,13 @@ mod tests {
         let mut fleet = fleet(vec![cluster(|_| {})]);
         let problem = Problem::new(ProblemKind::Drift, "a problem");
         fleet.clusters[0].problems.push(problem.clone());
+        fleet.clusters[0].client_certificates.push(ClientCertificate {
+            name: "app".to_owned(),
+            health: problem.health,
+            common_name: String::new(),
+            hosts: Vec::new(),
+            expires_at: None,
+        });
         fleet.authorities[0].problems.push(problem.clone());
         fleet.talos_clusters.push(super::TalosCluster::new("luna", &[]));
         fleet.problems.push(problem);

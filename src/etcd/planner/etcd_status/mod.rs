@@ -14,12 +14,15 @@ mod fleet;
 mod talos;
 mod timestamp;
 
-pub use crate::problem::{Action, Health, Problem, ProblemKind};
 pub use authority::{Authority, Standby};
-pub use backups::{BackupListing, BackupRun, RecoveryWindow, StoredBackup};
+pub use backups::{
+    BackupListing, BackupRun, RecoveryWindow, StoredBackup, WINDOWS_PERIOD, windows_period,
+};
 pub use cluster::{Cluster, Expiry, Member, OtherVoters};
-pub use dependent::{Backup, Check, Dependent, RecoveryPoint};
+pub use dependent::{Backup, Check, ClientCertificate, Dependent, RecoveryPoint};
 pub use doctor::{DoctorReport, SLOW_FSYNC_MS, advise, diagnose};
 pub use fleet::Fleet;
 pub use talos::TalosCluster;
 pub use timestamp::Timestamp;
+
+pub use crate::problem::{Action, Health, Problem, ProblemKind};

@@ -41,8 +41,10 @@ const NEEDS_CONFIGURATION: Alert = NoRule("Only a plan or `status` knows the con
 
 macro_rules! kinds {
     ($($name:ident($health:ident, $place:ident): $title:expr, $remedy:expr, $alert:expr;)*) => {
-        /// Code decides by this, never by a problem's sentence.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        /// Code decides by this, never by a problem's sentence. Scripts do too, so a variant
+        /// keeps its name.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+        #[serde(rename_all = "snake_case")]
         pub enum ProblemKind {
             $($name,)*
         }
@@ -92,7 +94,7 @@ kinds! {
         Rules(&["EtcdDataIsCorrupt"]);
     OtherAlarm(Critical, Status):
         "etcd has raised another alarm",
-        "Run `etcd-node etcdctl CLUSTER -- alarm list` on a member's host.",
+        "Run `terraform-provider-etcd etcdctl CLUSTER -- alarm list`.",
         NoRule("No supported version has one.");
     Outvoted(Critical, Drift):
         "A member's data differs from that of a quorum",
@@ -117,6 +119,11 @@ kinds! {
     CaDown(Critical, Status):
         "The CA cannot sign",
         "Apply.",
+        Rules(&["EtcdCaIsDown"]);
+    CaHostDown(Critical, StatusAndDoctor):
+        "Neither SSH nor the members reach the CA's host",
+        "Check the host. If it is lost, give its node another host, and apply. Without a standby, \
+         follow \"Recover a lost CA\" in the guide \"Disaster recovery\".",
         Rules(&["EtcdCaIsDown"]);
     HostsUnreachable(Unknown, Status):
         "The hosts that determine the health are unreachable",

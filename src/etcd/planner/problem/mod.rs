@@ -12,30 +12,25 @@
 //! | Prometheus | The rule that the kind names |
 
 mod health;
+mod json;
 mod kind;
-
-use model::{Diagnostic, Path};
-use serde::Serialize;
 
 pub use health::Health;
 pub use kind::{Alert, Definition, Place, ProblemKind};
+use model::{Diagnostic, Path};
 
 /// One observed problem. Its JSON is part of the output of `status --json`.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq)]
 #[must_use]
 pub struct Problem {
     /// The severity.
     pub health: Health,
     /// One line, without the resource's name and a final period.
     pub sentence: String,
-    #[serde(skip)]
     pub kind: ProblemKind,
-    #[serde(skip)]
     pub action: Option<Action>,
     /// Its entry in the `drift` attribute, if it is drift.
-    #[serde(skip)]
     drift: Option<String>,
-    #[serde(skip)]
     wording: Wording,
 }
 
@@ -45,6 +40,10 @@ struct Wording {
     summary: Option<String>,
     detail: Option<String>,
     hint: Option<String>,
+    /// Whether the plan has the steps that end it.
+    is_repaired: bool,
+    /// Whether the sentence may name a key.
+    names_keys: bool,
 }
 
 /// The commands that `doctor` prints. They depend on the CLI and the SSH settings.
@@ -117,6 +116,27 @@ impl Problem {
         Self { action: None, ..self.hint("") }
     }
 
+    /// Omits its warning if the plan repairs it. With `-auto-approve`, the CLI prints the warnings
+    /// of the refresh only after the apply, when they are no longer true.
+    pub(crate) fn repaired_if(mut self, is_repaired: bool) -> Self {
+        self.wording.is_repaired = is_repaired;
+        self
+    }
+
+    /// Marks a sentence that may name a key.
+    pub(crate) fn naming_keys(mut self) -> Self {
+        self.wording.names_keys = true;
+        self
+    }
+
+    /// Replaces such a sentence with the kind's title, for a support bundle.
+    pub(crate) fn without_key_names(mut self) -> Self {
+        if self.wording.names_keys {
+            self.sentence = format!("{} (details omitted)", self.kind.definition().title);
+        }
+        self
+    }
+
     /// The attribute that the warning points to.
     pub(crate) fn at(mut self, path: impl Into<Path>) -> Self {
         self.wording.path = path.into();
@@ -139,7 +159,8 @@ impl Problem {
 
     /// The plan's view. `subject` is the resource, such as `Cluster k8s`.
     pub(crate) fn warning(&self, subject: &str) -> Option<Diagnostic> {
-        let Wording { path, summary, detail, .. } = self.wording.clone();
+        let Wording { path, summary, detail, is_repaired, .. } = self.wording.clone();
+        let detail = detail.filter(|_| !is_repaired);
         let summary = summary.unwrap_or_else(|| format!("{subject}: {}", self.sentence));
         Some(Diagnostic { path, ..Diagnostic::warning(summary, detail?).with_hint(self.remedy()) })
     }

@@ -1,5 +1,7 @@
 //! Compares the keys of a backup with those of the cluster.
 
+use std::collections::BTreeSet;
+
 use super::batches::{max_put_bytes, put_bytes};
 use crate::{digest::sha256, etcd_cluster::spec::RequestLimits, key::Stored};
 
@@ -19,6 +21,8 @@ pub enum Verdict {
     Overwrite,
     /// It has another value, and `--overwrite` is not set.
     Changed,
+    /// It returned after the accident, and was deleted again.
+    DeletedLater,
     /// It had a lease, or has one now.
     Leased,
     /// Its conditional put would exceed `max-request-bytes`.
@@ -27,10 +31,11 @@ pub enum Verdict {
 }
 
 impl Verdict {
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 7] = [
         Self::Recreate,
         Self::Overwrite,
         Self::Changed,
+        Self::DeletedLater,
         Self::Leased,
         Self::TooLarge,
         Self::Unchanged,
@@ -80,6 +85,15 @@ impl Difference {
             Entry { key, value: past.value, mod_revision: current.mod_revision, verdict }
         });
         Self { entries: entries.collect() }
+    }
+
+    /// Withholds the keys that were deleted again after the deletion that is reverted.
+    pub fn skip(&mut self, deleted_later: &BTreeSet<Vec<u8>>) {
+        for entry in self.entries.iter_mut().filter(|entry| deleted_later.contains(&entry.key)) {
+            if entry.verdict != Verdict::Unchanged {
+                entry.verdict = Verdict::DeletedLater;
+            }
+        }
     }
 
     pub fn with(&self, verdict: Verdict) -> Vec<&Entry> {

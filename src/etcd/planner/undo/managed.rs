@@ -17,6 +17,8 @@ const PATRONI_NAMESPACE: &[u8] = b"/service/";
 /// The key in which Patroni stores its database's system identifier, a number.
 const PATRONI_MARKER: &[u8] = b"/initialize";
 
+const PATRONI_KEYS: [&[u8]; 4] = [b"leader", b"failover", b"sync", b"members/"];
+
 /// A system that derives its own state from its keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Manager {
@@ -68,16 +70,22 @@ fn patroni_scope(key: &[u8]) -> Option<&[u8]> {
     let rest = key.strip_prefix(PATRONI_NAMESPACE)?;
     let slash = rest.iter().position(|byte| *byte == b'/')?;
     let (scope, name) = key.split_at(PATRONI_NAMESPACE.len() + slash + 1);
-    let is_own = matches!(name, b"leader" | b"failover" | b"sync") || name.starts_with(b"members/");
+    let is_own = PATRONI_KEYS.contains(&name) || name.starts_with(b"members/");
     is_own.then_some(scope)
 }
 
 impl Prefix {
-    /// Whether [`Self::check_keys`] needs a key: one of the prefix, or one that shows whose folder
-    /// the prefix is in.
-    pub fn needs(&self, key: &[u8]) -> bool {
-        self.covers(key)
-            || patroni_scope(key).is_some_and(|scope| self.as_bytes().starts_with(scope))
+    /// The prefixes of the keys that [`Self::check_keys`] needs: this one, and those that show
+    /// whose folder it is in.
+    pub fn with_context(&self) -> Vec<Vec<u8>> {
+        let own = self.as_bytes();
+        let mut prefixes = vec![own.to_vec()];
+        for slash in (0..own.len()).filter(|index| own[*index] == b'/') {
+            let keys = PATRONI_KEYS.iter().map(|name| [&own[..=slash], name].concat());
+            let keys = keys.chain([[&own[..slash], PATRONI_MARKER].concat()]);
+            prefixes.extend(keys.filter(|key| patroni_scope(key) == Some(&own[..=slash])));
+        }
+        prefixes
     }
 
     /// Refuses what is known before a backup is downloaded.

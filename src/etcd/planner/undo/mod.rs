@@ -1,4 +1,4 @@
-//! `undo`: which keys of a backup are written back into a running cluster (ADR 50).
+//! `undo`: which earlier keys are written back into a running cluster (ADR 50).
 //!
 //! A restore stops the cluster, and discards every later write of every client. `undo` only puts
 //! keys below one prefix, and each only if it is still as it was shown. For example, `/routes/` had
@@ -14,6 +14,7 @@
 //! Keys that were created later stay. A run is not atomic, because one transaction holds few keys.
 
 mod batches;
+mod deletions;
 mod destination;
 mod difference;
 mod history;
@@ -23,9 +24,10 @@ mod prefix;
 mod tests;
 
 pub use batches::calls;
+pub use deletions::{Deleted, Deletions, Revisions};
 pub use destination::Destination;
 pub use difference::{Current, Difference, Entry, Verdict};
-pub use history::{History, Period, SavedChange};
+pub use history::{History, ListedChange, LiveBounds, Period, UnknownChanges};
 pub use managed::Manager;
 pub use prefix::Prefix;
 
@@ -34,6 +36,19 @@ use crate::units::size;
 /// Why nothing is written.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
+    #[error(
+        "the range has a gap: neither etcd nor a delta has the changes of {0}, so the last values \
+         are unknown. Pass a range without it, or take the keys as of an earlier point with \
+         --to-revision or --from"
+    )]
+    Gap(Revisions),
+    #[error("the range ends after the cluster's current revision, which is {current}")]
+    FutureRevision { current: i64 },
+    #[error(
+        "the cluster was rolled back, so revision {0} has several meanings. Take the keys as of an \
+         earlier point with --to-revision and --from"
+    )]
+    OtherHistory(i64),
     #[error(
         "the prefix covers keys of {}, such as {key}. {} If you are sure, pass \
          --allow-managed-keys",

@@ -4,12 +4,13 @@ use formats::etcd::alarm::Alarm;
 
 use super::*;
 use crate::{
+    backup::delta::{Gap, Point, Span},
     digest::sha256,
     etcd_cluster::{
         fixture::{desired, etcd_mut, host_mut, key, lose, observed, without_quorum},
         spec::RequestLimits,
     },
-    key::Stored,
+    key::{Change, Stored},
     observation::generation::{Digests, Generation},
 };
 
@@ -98,7 +99,9 @@ fn keys_of_kubernetes_and_patroni_are_recognized_under_any_prefix() {
     ];
     let manager = |text: &str| {
         let prefix = prefix(text);
-        let needed = backup.iter().filter(|(key, _)| prefix.needs(key.as_bytes()));
+        let context = prefix.with_context();
+        let is_needed = |key: &str| context.iter().any(|start| key.as_bytes().starts_with(start));
+        let needed = backup.iter().filter(|(key, _)| is_needed(key));
         let keys: BTreeMap<_, _> =
             needed.map(|(key, value)| (key.as_bytes().to_vec(), stored(value))).collect();
         match prefix.check_name().and_then(|()| prefix.check_keys(&keys)) {
@@ -169,9 +172,38 @@ fn the_fullest_member_must_have_room_for_all_keys() {
 
 #[test]
 fn a_period_takes_times_and_durations() {
-    assert_eq!(Period::parse("1h", None, 5000), Ok(Period(1400..=5000)));
-    assert_eq!(Period::parse("1970-01-01T00:01:00Z", Some("10s"), 100), Ok(Period(60..=90)));
+    assert_eq!(
+        Period::parse("1h", None, 5000),
+        Ok(Period { seconds: 1400..=5000, has_end: false })
+    );
+    assert_eq!(
+        Period::parse("1970-01-01T00:01:00Z", Some("10s"), 100),
+        Ok(Period { seconds: 60..=90, has_end: true })
+    );
     assert!(
         Period::parse("1d", None, 0).is_err() && Period::parse("1m", Some("1h"), 9000).is_err()
     );
+}
+
+#[test]
+fn live_history_fills_what_the_deltas_lack_back_to_its_compaction() {
+    let point = |revision| Point { revision, at_s: revision };
+    let gaps = vec![Gap { after: point(50), until: point(60) }];
+    let span = Span { deltas: Vec::new(), gaps, late_start: None, end: point(90) };
+    let change = |revision| Change { revision, key: b"k".to_vec(), stored: None };
+    let merged = |compacted, has_end| {
+        let saved = [40, 70].map(|at| ListedChange { change: change(at), by_s: Some(at) });
+        let period = Period { seconds: 0..=80, has_end };
+        let mut history = History::of_deltas(period, Some(span.clone()), saved.into());
+        assert_eq!(history.needs_live_after(), Some(50));
+        let live = [52, 58, 70, 99].into_iter().filter(|at| *at > compacted).map(change);
+        history.add_live(LiveBounds { compacted, revision: 100, omitted: None }, live.collect());
+        let gaps = history.gaps.iter().map(|gap| (gap.after.revision, gap.until_revision));
+        let revisions = history.changes.iter().map(|listed| listed.change.revision);
+        (Vec::from_iter(revisions), Vec::from_iter(gaps))
+    };
+    assert_eq!(merged(1, false), (vec![40, 52, 58, 70, 99], vec![]));
+    assert_eq!(merged(55, false), (vec![40, 58, 70, 99], vec![(50, 55)]));
+    assert_eq!(merged(95, false), (vec![40, 70, 99], vec![(50, 60), (90, 95)]));
+    assert_eq!(merged(95, true), (vec![40, 70], vec![(50, 60)]));
 }

@@ -15,10 +15,11 @@ description: |-
 
 A plan, `status`, `doctor`, `etcd_status` and the HTML page report from this one list. "In" names
 the resource's attribute that has the problem, or the commands that alone report it. Only `drift`
-makes a plan non-empty. See [Monitor clusters](monitoring.md) for the commands and the alerts.
+makes a plan non-empty. "Kind" is the `kind` in the output of `--json`, which does not change between
+releases. See [Monitor clusters](monitoring.md) for the commands and the alerts.
 
-| Problem | Severity | In | Remedy | Alert |
-|---|---|---|---|---|
+| Problem | Kind | Severity | In | Remedy | Alert |
+|---|---|---|---|---|---|
 "#;
 
 /// Renders the page.
@@ -37,7 +38,9 @@ pub fn problems() -> String {
             Alert::Rules(names) => format!("`{}`", names.join("`, `")),
             Alert::NoRule(why) => format!("None. {why}"),
         };
-        let _ = writeln!(text, "| {title} | {health} | {place} | {remedy} | {alert} |");
+        let kind = serde_json::json!(kind);
+        let kind = kind.as_str().unwrap_or_default();
+        let _ = writeln!(text, "| {title} | `{kind}` | {health} | {place} | {remedy} | {alert} |");
     }
     text
 }

@@ -1,10 +1,14 @@
 //! The commands and flags of the CLI. Help texts, shell completions and `docs/guides/cli.md` are
 //! generated from this file.
 
-use std::path::PathBuf;
+use std::{path::PathBuf, time::Duration};
 
 use clap::{ArgGroup, Args, Parser, Subcommand, ValueEnum};
-use planner::undo::Prefix;
+use planner::{
+    etcd_status::{WINDOWS_PERIOD, windows_period},
+    name::Name,
+    undo::{Prefix, Revisions},
+};
 
 /// Deploys and operates etcd clusters on your own hosts.
 ///
@@ -26,8 +30,15 @@ pub(super) struct Arguments {
 pub(super) enum Command {
     /// Show the health of clusters and CAs
     Status(StatusArguments),
-    /// Diagnose a cluster and suggest a command for each problem
+    /// Diagnose a cluster and suggest a command for each problem, or write a support bundle
     Doctor(DoctorArguments),
+    /// Show what fills a cluster's database: live data, history, and the largest and the most
+    /// rewritten prefixes
+    Usage(UsageArguments),
+    /// Print the journals of a cluster's members, timers and CA, merged by time
+    Logs(LogsArguments),
+    /// Run etcdctl on the host of a healthy member, with that member's client certificate
+    Etcdctl(EtcdctlArguments),
     /// Take a backup of clusters now, with their backup schedules
     Backup(BackupArguments),
     /// List the backups of clusters, with the age and size of the latest
@@ -35,9 +46,13 @@ pub(super) enum Command {
     /// List the recovery windows in a bucket, or write a plain snapshot of any point in them. Needs
     /// no hosts and no state
     Recover(Box<RecoverArguments>),
-    /// List the changes of the keys below a prefix, from the deltas in the bucket
+    /// List the changes of the keys below a prefix, to find what `undo` should revert
+    #[command(override_usage = "terraform-provider-etcd history [OPTIONS] [CLUSTER] <KEY_PREFIX>")]
     History(Box<HistoryArguments>),
-    /// Write deleted or overwritten keys back from a backup, while the cluster keeps serving
+    /// Write deleted or overwritten keys back, from etcd's own history or from a backup, while the
+    /// cluster keeps serving
+    #[command(override_usage = "terraform-provider-etcd undo [OPTIONS] [CLUSTER] <KEY_PREFIX> \
+                                <--deleted|--to-revision|--to-time|--from>")]
     Undo(Box<UndoArguments>),
     /// Find clusters and CAs on hosts and print the configuration that imports them
     Discover(DiscoverArguments),
@@ -79,10 +94,76 @@ pub(super) struct StatusArguments {
 
 #[derive(Debug, Args)]
 pub(super) struct DoctorArguments {
-    /// The name of the cluster
-    pub(super) cluster: String,
+    #[command(flatten)]
+    pub(super) cluster: ClusterArgument,
     #[command(flatten)]
     pub(super) sources: SourceArguments,
+    /// Print the report as JSON
+    #[arg(long)]
+    pub(super) json: bool,
+    /// Also write a support bundle to this new .tar.gz file: the report, versions, units,
+    /// configuration files and recent logs, without keys, values or secrets
+    #[arg(long, value_name = "FILE")]
+    pub(super) bundle: Option<PathBuf>,
+    #[command(flatten)]
+    pub(super) login: LoginArguments,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct UsageArguments {
+    #[command(flatten)]
+    pub(super) subject: PrefixArguments,
+    #[command(flatten)]
+    pub(super) sources: SourceArguments,
+    /// The node whose member's database is read (default: a healthy one)
+    #[arg(long, value_name = "KEY")]
+    pub(super) node: Option<String>,
+    /// Print the report as JSON
+    #[arg(long)]
+    pub(super) json: bool,
+    #[command(flatten)]
+    pub(super) login: LoginArguments,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct LogsArguments {
+    #[command(flatten)]
+    pub(super) cluster: ClusterArgument,
+    #[command(flatten)]
+    pub(super) sources: SourceArguments,
+    /// The start of the period: a duration before now, or a time in RFC 3339 format
+    #[arg(long, value_name = "TIME", default_value = "1h")]
+    pub(super) since: String,
+    /// The end of the period, in the same forms (default: now)
+    #[arg(long, value_name = "TIME")]
+    pub(super) until: Option<String>,
+    /// Read only the hosts of these nodes
+    #[arg(long = "node", value_name = "KEY", value_delimiter = ',')]
+    pub(super) nodes: Vec<String>,
+    /// The number of lines, up to 10000. The newest are printed
+    #[arg(
+        long,
+        value_name = "COUNT",
+        default_value_t = 1000,
+        value_parser = clap::value_parser!(u32).range(1..=10_000)
+    )]
+    pub(super) limit: u32,
+    #[command(flatten)]
+    pub(super) login: LoginArguments,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct EtcdctlArguments {
+    #[command(flatten)]
+    pub(super) cluster: ClusterArgument,
+    /// The arguments of etcdctl. A password and `snapshot save` are refused
+    #[arg(value_name = "ARGUMENTS", last = true, required = true)]
+    pub(super) arguments: Vec<String>,
+    #[command(flatten)]
+    pub(super) sources: SourceArguments,
+    /// Run it on the host of this node, even if its member is not healthy
+    #[arg(long, value_name = "KEY")]
+    pub(super) node: Option<String>,
     #[command(flatten)]
     pub(super) login: LoginArguments,
 }
@@ -116,6 +197,8 @@ pub(super) struct BackupsArguments {
         value_parser = clap::value_parser!(u32).range(1..=10_000)
     )]
     pub(super) limit: u32,
+    #[command(flatten)]
+    pub(super) windows: WindowsArgument,
     /// Print the list as JSON
     #[arg(long)]
     pub(super) json: bool,
@@ -135,6 +218,8 @@ pub(super) struct RecoverArguments {
     /// The number of backups to list
     #[arg(long, value_name = "COUNT", default_value_t = 20)]
     pub(super) limit: usize,
+    #[command(flatten)]
+    pub(super) windows: WindowsArgument,
     /// Print the list as JSON
     #[arg(long, conflicts_with = "output")]
     pub(super) json: bool,
@@ -161,12 +246,24 @@ pub(super) struct RecoverArguments {
 pub(super) struct HistoryArguments {
     #[command(flatten)]
     pub(super) subject: PrefixArguments,
-    /// The start of the period: a duration before now, or a time in RFC 3339 format
+    /// The start of the period in the deltas: a duration before now, or a time in RFC 3339 format.
+    /// etcd's own history has no times
     #[arg(long, value_name = "TIME", default_value = "1h")]
     pub(super) since: String,
-    /// The end of the period, in the same forms (default: now)
+    /// The end of that period, in the same forms (default: now)
     #[arg(long, value_name = "TIME")]
     pub(super) until: Option<String>,
+    /// List only deletions
+    #[arg(long)]
+    pub(super) deletions: bool,
+    /// The number of revisions to list from etcd's own history. The newest are listed
+    #[arg(
+        long,
+        value_name = "COUNT",
+        default_value_t = 1000,
+        value_parser = clap::value_parser!(u64).range(1..)
+    )]
+    pub(super) limit: u64,
     /// Also print the values, which may be secrets
     #[arg(long)]
     pub(super) values: bool,
@@ -175,6 +272,8 @@ pub(super) struct HistoryArguments {
     pub(super) json: bool,
     #[command(flatten)]
     pub(super) source: ScheduleArguments,
+    #[command(flatten)]
+    pub(super) login: LoginArguments,
 }
 
 #[derive(Debug, Args)]
@@ -183,6 +282,15 @@ pub(super) struct HistoryArguments {
 pub(super) struct UndoArguments {
     #[command(flatten)]
     pub(super) subject: PrefixArguments,
+    /// Revert the deletion at this revision, or those in a range such as 88412-88471. Each key gets
+    /// its last value. `history` lists the revisions
+    #[arg(
+        long,
+        value_name = "REVISIONS",
+        group = "target",
+        conflicts_with_all = ["to_revision", "to_time", "from"]
+    )]
+    pub(super) deleted: Option<Revisions>,
     /// Take the keys as of this revision
     #[arg(long, value_name = "REVISION", group = "target")]
     pub(super) to_revision: Option<i64>,
@@ -211,13 +319,53 @@ pub(super) struct UndoArguments {
     pub(super) login: LoginArguments,
 }
 
+#[derive(Debug, Args)]
+pub(super) struct ClusterArgument {
+    /// The name of the cluster (default: the only one)
+    #[arg(value_name = "CLUSTER")]
+    pub(super) name: Option<String>,
+}
+
 /// Some keys of a cluster.
 #[derive(Debug, Args)]
 pub(super) struct PrefixArguments {
-    /// The name of the cluster
-    pub(super) cluster: String,
-    #[arg(value_name = "KEY_PREFIX", help = "The start of the keys. Write a byte as `\\xNN`")]
-    pub(super) key_prefix: Prefix,
+    #[command(flatten)]
+    cluster: ClusterArgument,
+    #[arg(
+        value_name = "KEY_PREFIX",
+        help = "The start of the keys, such as /routes/. Write a byte as `\\xNN`"
+    )]
+    key_prefix: Option<Prefix>,
+}
+
+impl PrefixArguments {
+    /// The cluster and the prefix. A single operand is the prefix, unless it could be a name.
+    pub(super) fn split(&self) -> Result<(Option<&str>, Option<Prefix>), &'static str> {
+        Ok(match (self.cluster.name.as_deref(), &self.key_prefix) {
+            (Some(only), None) if Name::parse(only).is_err() => (None, Some(only.parse()?)),
+            (name, prefix) => (name, prefix.clone()),
+        })
+    }
+
+    /// Like [`Self::split`], for a command that needs the prefix.
+    pub(super) fn with_prefix(&self) -> Result<(Option<&str>, Prefix), &'static str> {
+        let missing = "the prefix of the keys is missing, such as /routes/. If it could be a \
+                       cluster's name, pass the cluster before it";
+        let (name, prefix) = self.split()?;
+        Ok((name, prefix.ok_or(missing)?))
+    }
+}
+
+#[derive(Debug, Args)]
+pub(super) struct WindowsArgument {
+    /// How long before the latest backup the list of recovery windows starts
+    #[arg(
+        long = "windows",
+        value_name = "DURATION",
+        default_value = WINDOWS_PERIOD,
+        value_parser = windows_period
+    )]
+    pub(super) period: Duration,
 }
 
 /// Where a command finds a cluster's backups, if the state has its schedule.
@@ -237,6 +385,18 @@ pub(super) struct ScheduleArguments {
     pub(super) bucket: Option<String>,
     #[command(flatten)]
     pub(super) place: PlaceArguments,
+}
+
+impl ScheduleArguments {
+    pub(super) fn sources(&self) -> SourceArguments {
+        SourceArguments { states: self.states.clone(), hosts: Vec::new() }
+    }
+
+    /// Whether a flag shows that the operator expects the bucket to be read.
+    pub(super) fn names_bucket(&self) -> bool {
+        let Self { schedule, keys, bucket, .. } = self;
+        [schedule, bucket, &keys.key_file, &keys.passphrase_file].iter().any(|flag| flag.is_some())
+    }
 }
 
 /// The settings of a bucket, apart from its name.
@@ -311,7 +471,7 @@ pub(super) enum HostArchitecture {
 }
 
 /// Where a command finds the clusters.
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub(super) struct SourceArguments {
     /// A state file, a directory to search for state files, or - for standard input (default:
     /// ./terraform.tfstate, or else .state of the enclosing Terragrunt tree)
@@ -326,17 +486,21 @@ pub(super) struct SourceArguments {
 #[derive(Debug, Default, Args)]
 #[command(next_help_heading = "SSH options")]
 pub(super) struct LoginArguments {
-    /// The SSH user (default: the node's user in the state, or that of the SSH configuration,
-    /// otherwise root)
+    /// The SSH user (default: that of the last apply, or of the SSH configuration, or root)
     #[arg(long)]
     pub(super) user: Option<String>,
-    /// The private key (default: from the SSH configuration, the SSH agent, or the standard key
-    /// files)
+    /// The private SSH key (default: that of the last apply, and those of the SSH configuration and
+    /// the SSH agent)
     #[arg(long, value_name = "FILE")]
     pub(super) identity: Option<String>,
-    #[arg(long, value_name = "FILE", help = "The known hosts file (default: ~/.ssh/known_hosts)")]
+    #[arg(
+        long,
+        value_name = "FILE",
+        help = "The known hosts file (default: that of the last apply, or ~/.ssh/known_hosts)"
+    )]
     pub(super) known_hosts: Option<String>,
-    /// The OpenSSH client configuration, or none (default: ~/.ssh/config)
+    /// The OpenSSH client configuration, or none (default: that of the last apply, or
+    /// ~/.ssh/config)
     #[arg(long, value_name = "FILE")]
     pub(super) ssh_config: Option<String>,
     /// The connection timeout for each host (default: 5, of which 4 for the TCP connection)

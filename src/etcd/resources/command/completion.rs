@@ -1,25 +1,57 @@
-//! The `completion` command: prints a shell completion script.
+//! Shell completion. The script that `completion` prints calls this binary for each word.
 
-use std::string::FromUtf8Error;
+use std::error::Error;
 
-use clap_complete::{generate, shells};
+use clap_complete::{
+    ArgValueCandidates, CompleteEnv, CompletionCandidate,
+    env::{Bash, EnvCompleter, Fish, Zsh},
+};
 
-use super::{BINARY, arguments::Shell, definition};
+use super::{
+    BINARY,
+    arguments::{Shell, SourceArguments},
+    cluster::cluster_names,
+    definition,
+    states::scope,
+};
 
-pub(super) fn script(shell: Shell) -> Result<String, FromUtf8Error> {
-    let mut definition = definition();
+/// The script sets it to the name of its shell.
+const VARIABLE: &str = "COMPLETE";
+
+pub(super) fn script(shell: Shell) -> Result<String, Box<dyn Error>> {
+    let shell: &dyn EnvCompleter = match shell {
+        Shell::Bash => &Bash,
+        Shell::Zsh => &Zsh,
+        Shell::Fish => &Fish,
+    };
     let mut script = Vec::new();
-    match shell {
-        Shell::Bash => {
-            // The bash script of clap_complete 4.6 completes no flags of subcommands if the
-            // binary's name has a hyphen.
-            let alias = BINARY.replace('-', "_");
-            generate(shells::Bash, &mut definition, &alias, &mut script);
-            let registration = format!("complete -F _{alias} -o bashdefault -o default {BINARY}\n");
-            script.extend(registration.bytes());
-        }
-        Shell::Zsh => generate(shells::Zsh, &mut definition, BINARY, &mut script),
-        Shell::Fish => generate(shells::Fish, &mut definition, BINARY, &mut script),
-    }
-    String::from_utf8(script)
+    shell.write_registration(VARIABLE, BINARY, BINARY, BINARY, &mut script)?;
+    Ok(String::from_utf8(script)?)
+}
+
+/// Prints the candidates if the script is the caller, and returns whether it is.
+pub(super) fn answer(arguments: &[&str]) -> bool {
+    let line = std::iter::once(&BINARY).chain(arguments);
+    let directory = std::env::current_dir().ok();
+    let completer = CompleteEnv::with_factory(with_candidates).var(VARIABLE);
+    arguments.first() == Some(&"--")
+        && completer.try_complete(line, directory.as_deref()).unwrap_or(true)
+}
+
+fn with_candidates() -> clap::Command {
+    definition().mut_subcommands(|command| {
+        command.mut_args(|argument| {
+            if argument.get_value_names().is_some_and(|names| names == ["CLUSTER"]) {
+                argument.add(ArgValueCandidates::new(clusters))
+            } else {
+                argument
+            }
+        })
+    })
+}
+
+/// The clusters in the default states.
+fn clusters() -> Vec<CompletionCandidate> {
+    let resources = scope(&SourceArguments::default()).map_or_default(|scope| scope.resources);
+    cluster_names(&resources).into_iter().map(CompletionCandidate::new).collect()
 }

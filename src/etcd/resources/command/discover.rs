@@ -9,12 +9,15 @@ use super::{
     arguments::DiscoverArguments,
     login::{host_access, ssh_settings},
 };
-use crate::etcd_discovery::{Inventory, node_for_host, provider_configuration};
+use crate::{
+    etcd_discovery::{Inventory, node_for_host, provider_configuration},
+    etcd_status::Scope,
+};
 
 pub(super) fn run(arguments: &DiscoverArguments) -> CommandResult {
     let hosts: Vec<NodeConfig> = arguments.hosts.iter().cloned().map(node_for_host).collect();
     let first = hosts.first().ok_or("at least one host is required")?;
-    let access = host_access(&arguments.login)?;
+    let access = host_access(&arguments.login, &Scope::default())?;
     let ssh = ssh_settings(&arguments.login)?.export(first).map_err(|bad| bad.cause)?;
     let inventory = tokio::runtime::Runtime::new()?.block_on(async {
         let inventory = Inventory::discover(&access, &hosts).await;

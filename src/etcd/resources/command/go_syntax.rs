@@ -26,7 +26,7 @@ pub(super) fn normalize(definition: &Command, arguments: &[&str]) -> Vec<String>
     };
     let mut normalized = vec![name.to_owned()];
     // A request for help wins over any mistake in the other arguments.
-    if rest.iter().any(|argument| is_help(argument)) {
+    if rest.iter().take_while(|argument| **argument != "--").any(|argument| is_help(argument)) {
         normalized.push("--help".to_owned());
         return normalized;
     }

@@ -1,13 +1,17 @@
-//! The SSH login of the commands, from their flags, the environment and `~/.ssh/config`.
+//! The SSH login of the commands: from their flags, then the environment, then the record of the
+//! last apply in the state, and then `~/.ssh/config`.
 
-use std::{error::Error, sync::OnceLock, time::Duration};
+use std::{cmp::Reverse, error::Error, sync::OnceLock, time::Duration};
 
 use host::{HelperError, HelperSource, Pool};
 use planner::config::node::NodeConfig;
-use runtime::ssh::{Connection, LoginConfig};
+use runtime::ssh::{Connection, LoginConfig, Record, SshConfig};
 
 use super::arguments::LoginArguments;
-use crate::{config::ssh::Settings, etcd_status::HostAccess};
+use crate::{
+    config::ssh::{Logins, Settings},
+    etcd_status::{HostAccess, LoginHints, ProviderLogin, Scope},
+};
 
 /// The binary passes the helpers down, so that a change of the helper does not recompile this
 /// crate.
@@ -20,24 +24,42 @@ pub(super) fn helpers() -> Result<HelperSource, Box<dyn Error>> {
     Ok(HELPERS.get().ok_or("this build has no helper")?()?)
 }
 
-/// Prepares connections to hosts. `--user` overrides the user of a node in the state.
-pub(super) fn host_access(arguments: &LoginArguments) -> Result<HostAccess, Box<dyn Error>> {
+/// Prepares connections to the hosts of a scope.
+pub(super) fn host_access(
+    arguments: &LoginArguments,
+    scope: &Scope,
+) -> Result<HostAccess, Box<dyn Error>> {
     let operator = format!("the CLI with pid {}", std::process::id());
-    access_through(Pool::new(helpers()?, &operator), arguments)
+    access_through(Pool::new(helpers()?, &operator), arguments, scope)
 }
 
 pub(super) fn access_through(
     pool: Pool,
     arguments: &LoginArguments,
+    scope: &Scope,
 ) -> Result<HostAccess, Box<dyn Error>> {
-    let settings = ssh_settings(arguments)?;
+    let providers = recorded_logins(scope);
+    let mut routes = Vec::new();
+    for (provider, record) in &providers {
+        routes.push((provider.hosts.clone(), logins(arguments, Some(record))?));
+    }
+    // For a host that no state has, such as an old member during a migration.
+    let newest = logins(arguments, providers.first().map(|(_, record)| *record))?;
     let user = arguments.user.clone();
     Ok(HostAccess {
-        login_hint: "this command does not read the provider block, so pass --user and --identity",
+        hints: LoginHints {
+            fallback: if providers.is_empty() {
+                "no apply has recorded its login in a given state, so pass --user and --identity"
+            } else {
+                "pass --user and --identity if your login differs from that of the last apply"
+            },
+            omitted: providers.iter().flat_map(|(_, record)| record.omitted()).collect(),
+        },
         pool,
         route: Box::new(move |node| {
-            let user = user.clone().or_else(|| node.user.clone());
-            settings.target(&NodeConfig { user, ..node.clone() })
+            let own = routes.iter().find(|(hosts, _)| hosts.contains(&node.host));
+            let logins = own.map_or(&newest, |(_, logins)| logins);
+            logins.known_target(&for_command(node, user.as_ref(), logins))
         }),
         // `--watch` must notice a host that returns.
         patience: host::Patience::Brief,
@@ -45,9 +67,48 @@ pub(super) fn access_through(
     })
 }
 
-/// The flags as the equivalent `ssh` block.
+/// The logins with which [`host_access`] reaches `host`.
+pub(super) fn logins_for(
+    arguments: &LoginArguments,
+    scope: &Scope,
+    host: &str,
+) -> Result<Logins, String> {
+    let providers = recorded_logins(scope);
+    let own = providers.iter().find(|(provider, _)| provider.hosts.contains(host));
+    logins(arguments, own.or_else(|| providers.first()).map(|(_, record)| *record))
+}
+
+/// `--user` overrides the user of a node. A profile applies only if an apply has recorded it.
+pub(super) fn for_command(node: &NodeConfig, user: Option<&String>, logins: &Logins) -> NodeConfig {
+    NodeConfig {
+        user: user.or(node.user.as_ref()).cloned(),
+        ssh_profile: node.ssh_profile.clone().filter(|name| logins.has_profile(name)),
+        ..node.clone()
+    }
+}
+
+/// The newest first. The read-only login is never that of an apply, so it uses none.
+fn recorded_logins(scope: &Scope) -> Vec<(&ProviderLogin, &Record)> {
+    if SshConfig::default().is_read_only() {
+        return Vec::new();
+    }
+    let mut providers: Vec<_> = scope.logins.iter().collect();
+    providers.sort_by_key(|one| Reverse(one.stored.as_ref().map(|stored| stored.at_ms)));
+    providers.into_iter().filter_map(|one| Some((one, &one.stored.as_ref()?.record))).collect()
+}
+
+fn logins(arguments: &LoginArguments, record: Option<&Record>) -> Result<Logins, String> {
+    Logins::of_command(&options(arguments), connect_timeout(arguments), record)
+}
+
+/// The settings of a command that has no state.
 pub(super) fn ssh_settings(arguments: &LoginArguments) -> Result<Settings, String> {
-    let options = Connection {
+    Settings::of_command(options(arguments), connect_timeout(arguments), None)
+}
+
+/// The flags as the equivalent `ssh` block.
+fn options(arguments: &LoginArguments) -> Connection {
+    Connection {
         login: LoginConfig {
             user: arguments.user.clone().into(),
             private_key_file: arguments.identity.clone().into(),
@@ -56,8 +117,7 @@ pub(super) fn ssh_settings(arguments: &LoginArguments) -> Result<Settings, Strin
         },
         config_file: arguments.ssh_config.clone().into(),
         ..Connection::default()
-    };
-    Settings::of_command(options, connect_timeout(arguments))
+    }
 }
 
 fn connect_timeout(arguments: &LoginArguments) -> Option<Duration> {

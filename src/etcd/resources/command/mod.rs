@@ -2,15 +2,22 @@
 
 mod arguments;
 mod backups;
+mod bundle;
+mod cluster;
 mod completion;
 mod discover;
 mod doctor;
+mod etcdctl;
 mod go_syntax;
 mod install;
 mod keys;
 mod login;
+mod logs;
+mod member;
 mod mirror;
+mod states;
 mod status;
+mod usage;
 
 use std::{
     error::Error,
@@ -55,7 +62,9 @@ impl From<String> for Output {
 /// Loads the helpers of this build.
 type Helpers = fn() -> Result<host::HelperSource, host::HelperError>;
 
-type CommandResult = Result<Output, Box<dyn Error>>;
+type Failure = Box<dyn Error>;
+
+type CommandResult = Result<Output, Failure>;
 
 /// The definition of all commands and flags.
 pub fn definition() -> clap::Command {
@@ -65,6 +74,9 @@ pub fn definition() -> clap::Command {
 /// Runs the command in `arguments`, which exclude the name of the binary.
 pub fn run(arguments: &[&str], helpers: Helpers) -> ExitCode {
     login::HELPERS.get_or_init(|| helpers);
+    if completion::answer(arguments) {
+        return ExitCode::SUCCESS;
+    }
     let mut definition = definition();
     let arguments = go_syntax::normalize(&definition, arguments);
     let Some(name) = arguments.first() else {
@@ -87,12 +99,15 @@ fn execute(command: Command) -> CommandResult {
     progress::show_bars();
     match command {
         Command::Status(arguments) => status::run(&arguments),
-        Command::Doctor(arguments) => doctor::run(&arguments),
+        Command::Doctor(arguments) => block_on(doctor::run(&arguments)),
+        Command::Usage(arguments) => block_on(usage::run(&arguments)),
+        Command::Logs(arguments) => block_on(logs::run(&arguments)),
+        Command::Etcdctl(arguments) => block_on(etcdctl::run(&arguments)),
         Command::Backup(arguments) => backups::take::run(&arguments),
         Command::Backups(arguments) => backups::list::run(&arguments),
         Command::Recover(arguments) => backups::recover::run(&arguments),
-        Command::History(arguments) => keys::history::run(&arguments),
-        Command::Undo(arguments) => keys::undo::run(&arguments),
+        Command::History(arguments) => block_on(keys::history::run(&arguments)),
+        Command::Undo(arguments) => block_on(keys::undo::run(&arguments)),
         Command::Discover(arguments) => discover::run(&arguments),
         Command::Install { directory } => {
             Ok(install::run(directory.as_deref(), &login::helpers()?)?.into())
@@ -102,11 +117,20 @@ fn execute(command: Command) -> CommandResult {
     }
 }
 
+fn block_on(command: impl Future<Output = CommandResult>) -> CommandResult {
+    let runtime = tokio::runtime::Runtime::new()?;
+    let result = runtime.block_on(Box::pin(command));
+    // The lookup of a dead host's name may still block a thread.
+    runtime.shutdown_background();
+    result
+}
+
 /// Commands that report health fail with "unknown", because monitoring systems read exit code 1 as
 /// a warning.
 fn failure_code(command: &str) -> u8 {
     match command {
         "status" | "doctor" | "discover" => Health::Unknown.exit_code(),
+        "etcdctl" => etcdctl::EXIT_FAILED,
         _ => 1,
     }
 }
@@ -134,6 +158,12 @@ fn print(output: &Output) -> ExitCode {
     // A closed pipe, as with `| head`, must not change the exit code.
     let _ = io::stdout().write_all(output.text.as_bytes());
     ExitCode::from(output.exit_code)
+}
+
+/// Reports something on standard error, so that the output stays as a script expects it.
+fn note(text: &str) {
+    // There is nowhere to report a failed write to standard error.
+    let _ = writeln!(io::stderr(), "{}", host::redact(text));
 }
 
 fn fail(text: &str, exit_code: u8) -> ExitCode {

@@ -31,6 +31,7 @@ use planner::{
         copies::has_unmanaged_data,
         render::backup_to_restore,
         state::{incarnation, unsaved_recovery},
+        warn_if_still_full,
     },
     lifecycle::check::CheckStage,
     name::NodeKey,
@@ -328,7 +329,12 @@ impl ResourceType for EtcdCluster {
         before: &'a Observed,
         observed: &'a mut Observed,
     ) -> BoxFuture<'a, Diagnostics> {
-        Box::pin(registration::report_renewals(target, change, before, observed))
+        Box::pin(async move {
+            let mut diagnostics = warn_if_still_full(&target.desired, observed);
+            diagnostics
+                .extend(registration::report_renewals(target, change, before, observed).await);
+            diagnostics
+        })
     }
 
     fn notify<'a>(

@@ -16,8 +16,8 @@ use planner::{
     config::node::NodeConfig,
     etcd_status::{Problem, ProblemKind},
 };
-use runtime::diagnostics::chain;
 
+use super::login_hints::LoginHints;
 use crate::context::Context;
 
 /// The time limit for observing one host from a data source.
@@ -54,8 +54,7 @@ pub(crate) struct HostAccess {
     pub(crate) patience: Patience,
     /// The time limit for connecting to one host and observing it.
     pub(crate) timeout: Duration,
-    /// Where to correct the user or the key after a failed login.
-    pub(crate) login_hint: &'static str,
+    pub(crate) hints: LoginHints,
 }
 
 impl HostAccess {
@@ -67,7 +66,10 @@ impl HostAccess {
             route: Box::new(move |node| context.logins.known_target(node)),
             patience: Patience::BriefUnlessRecentlyFailed,
             timeout: DATA_SOURCE_TIMEOUT,
-            login_hint: "check the provider's ssh block and the settings of the node",
+            hints: LoginHints {
+                fallback: "check the provider's ssh block and the settings of the node",
+                ..LoginHints::default()
+            },
         }
     }
 
@@ -135,7 +137,8 @@ impl HostAccess {
         result
     }
 
-    async fn call<T, F: Future<Output = Result<T, NodeError>>>(
+    /// Makes a call on one host, within the time limit.
+    pub(crate) async fn call<T, F: Future<Output = Result<T, NodeError>>>(
         &self,
         target: &SshTarget,
         call: impl FnOnce(Node) -> F,
@@ -149,7 +152,10 @@ impl HostAccess {
             let node = self.pool.reach(target, self.patience).await;
             let node = node.map_err(|error| Unobserved {
                 has_outdated_pin: error.is_wrong_key() && target.host_key.is_some(),
-                ..failed(connection_failure(&error, self.login_hint), error.is_unreachable())
+                ..failed(
+                    self.hints.explain(&error, target.profile.proxy_command.is_some()),
+                    error.is_unreachable(),
+                )
             })?;
             call(node).await.map_err(|error| failed(error.to_string(), error.is_lost()))
         };
@@ -158,59 +164,5 @@ impl HostAccess {
             let banner = self.pool.pending_banner(target);
             Err(format!("no response within {} s{banner}", self.timeout.as_secs()).into())
         })
-    }
-}
-
-/// Why a host is unreachable. An unknown key gets its hint, because the user needs the line in it.
-fn connection_failure(error: &host::Error, login_hint: &str) -> String {
-    let hint = match error {
-        host::Error::Login { .. } => Some(login_hint.to_owned()),
-        host::Error::Start { refusal: host::Refusal::ReadOnlyLogin, .. } => Some(error.hint()),
-        _ => error.unknown_key_hint(),
-    };
-    match hint {
-        Some(hint) => format!("{}. Hint: {hint}", chain(error)),
-        None => chain(error),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use host::HostKeyError;
-
-    use super::*;
-
-    #[test]
-    fn an_unknown_host_key_is_reported_with_its_known_hosts_line() {
-        let unknown = HostKeyError::Unknown {
-            host: "etcd-1".to_owned(),
-            kind: "ssh-ed25519".to_owned(),
-            fingerprint: "SHA256:abc".to_owned(),
-            line: "etcd-1 ssh-ed25519 AAAA".to_owned(),
-            sources: vec!["known_hosts".to_owned()],
-            others: Vec::new(),
-        };
-        let text = connection_failure(&Arc::new(unknown).into(), "");
-        assert!(
-            text.contains("SHA256:abc. Hint: compare the fingerprint")
-                && text.ends_with(": etcd-1 ssh-ed25519 AAAA"),
-            "{text}"
-        );
-    }
-
-    #[test]
-    fn a_failed_login_says_where_its_settings_come_from() {
-        let rejected = host::Error::Login {
-            banner: "".into(),
-            sent_password: false,
-            host: "etcd-1".to_owned(),
-            user: "root".to_owned(),
-            tried: Vec::new(),
-            accepted: Vec::new(),
-            was_disconnected: false,
-            was_rejected: true,
-        };
-        let text = connection_failure(&rejected, "pass --user");
-        assert!(text.ends_with("tried: nothing. Hint: pass --user"), "{text}");
     }
 }

@@ -32,7 +32,12 @@ pub(super) async fn schedule(
         depth.diagnoses(&desired.cluster.name) || (depth == Depth::StatusCommand && lacks_record);
     let lists_bucket = is_needed && desired.is_enabled && desired.s3.is_some();
     let schedule = desired.name.to_string();
-    let request = &ListBackupsRequest { schedule, in_bucket: true, limit: LISTED_BACKUPS };
+    let request = &ListBackupsRequest {
+        schedule,
+        in_bucket: true,
+        limit: LISTED_BACKUPS,
+        windows_period_s: None,
+    };
     let has_schedule = |key: &&_| observed.host(key).is_some_and(|host| host.owner.is_some());
     let keys = desired.nodes.keys().filter(|key| lists_bucket && has_schedule(key));
     let list = |node: Node| async move {

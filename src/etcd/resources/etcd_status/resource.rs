@@ -1,6 +1,6 @@
 //! A resource to observe, read from a state file or from the ledger of a host.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use host::proto::ObserveRequest;
 use model::{Diagnostics, Model as _, Value};
@@ -16,6 +16,7 @@ use planner::{
 };
 
 use crate::{
+    config::ssh::StoredLogin,
     etcd_backup_schedule::EtcdBackupSchedule,
     etcd_client_certificate::EtcdClientCertificate,
     etcd_cluster::{EtcdCluster, observe::with_network},
@@ -54,6 +55,24 @@ pub(crate) struct Scope {
     /// Whether an apply may have changed the resources since their states were read. The hosts'
     /// records of their settings then take precedence.
     pub(crate) is_stale: bool,
+    /// How the provider blocks of the states have logged in.
+    pub(crate) logins: Vec<ProviderLogin>,
+}
+
+/// The login of one provider block.
+#[derive(Clone, Default)]
+pub(crate) struct ProviderLogin {
+    /// That of its latest apply. Only a resource that changes stores a new one.
+    pub(crate) stored: Option<StoredLogin>,
+    /// The hosts of its resources.
+    pub(crate) hosts: BTreeSet<String>,
+}
+
+impl ProviderLogin {
+    pub(super) fn add(&mut self, resource: &Resource, stored: Option<StoredLogin>) {
+        self.hosts.extend(resource.nodes.values().map(|node| node.host.clone()));
+        self.stored = self.stored.take().into_iter().chain(stored).max_by_key(|one| one.at_ms);
+    }
 }
 
 #[derive(Clone)]

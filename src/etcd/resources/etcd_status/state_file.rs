@@ -1,11 +1,14 @@
 //! Reads this provider's resources from a state file.
 
+use std::collections::BTreeMap;
+
+use base64::{Engine as _, prelude::BASE64_STANDARD};
 use model::{Diagnostics, Model as _, json};
 use planner::etcd_rbac;
 use serde::Deserialize;
 
-use super::resource::{Resource, Scope};
-use crate::recorded::schema;
+use super::resource::{ProviderLogin, Resource, Scope};
+use crate::{config::ssh::StoredLogin, recorded::schema};
 
 /// The state format version of both OpenTofu and Terraform.
 const VERSION: u64 = 4;
@@ -40,6 +43,9 @@ struct StateResource {
     #[serde(rename = "type")]
     kind: String,
     name: String,
+    /// The provider block, with its alias.
+    #[serde(default)]
+    provider: String,
     #[serde(default)]
     instances: Vec<Instance>,
 }
@@ -48,6 +54,8 @@ struct StateResource {
 struct Instance {
     #[serde(default)]
     attributes: serde_json::Value,
+    /// In Base64.
+    private: Option<String>,
     /// Set on an object that `create_before_destroy` has replaced but not yet destroyed.
     deposed: Option<String>,
 }
@@ -63,10 +71,11 @@ pub(crate) fn resources_in_state(text: &[u8]) -> Result<Scope, Error> {
         return Err(Error::NotState(None));
     }
     let mut scope = Scope::default();
+    let mut logins: BTreeMap<&str, ProviderLogin> = BTreeMap::new();
     for resource in state.resources.iter().filter(|one| one.mode == "managed") {
         let invalid =
             || Error::InvalidResource { address: format!("{}.{}", resource.kind, resource.name) };
-        for Instance { attributes, .. } in
+        for Instance { attributes, private, .. } in
             resource.instances.iter().filter(|one| one.deposed.is_none())
         {
             if resource.kind == "etcd_rbac" {
@@ -76,10 +85,14 @@ pub(crate) fn resources_in_state(text: &[u8]) -> Result<Scope, Error> {
                     .map_err(|_| invalid())?;
                 let mut parsed = Resource::read(&resource.kind, &values).ok_or_else(invalid)?;
                 crate::config::ssh::apply_stored_host_keys(attributes, &mut parsed.nodes);
+                let private = private.as_ref().and_then(|text| BASE64_STANDARD.decode(text).ok());
+                let login = logins.entry(&resource.provider).or_default();
+                login.add(&parsed, private.and_then(StoredLogin::load));
                 scope.resources.push(parsed);
             }
         }
     }
+    scope.logins = logins.into_values().collect();
     Ok(scope)
 }
 

@@ -106,6 +106,7 @@ impl Survey {
     pub(crate) fn fleet(&self) -> Fleet {
         let mut clusters = Vec::new();
         let mut authorities = Vec::new();
+        let mut issuers = Vec::new();
         for (index, (resource, observed)) in self.resources.iter().enumerate() {
             let unknown = self.unknown.get(&index).map(|one| (one.health, vec![one.clone()]));
             match &resource.desired {
@@ -113,6 +114,7 @@ impl Survey {
                     let found = Cluster::new(desired, observed, &self.dependents(&desired.id));
                     let (health, problems) = unknown.unwrap_or((found.health, found.problems));
                     clusters.push(Cluster { health, problems, ..found });
+                    issuers.push(&desired.issuer.urls);
                 }
                 Desired::Authority(desired) => {
                     let mut found = self.authority(desired, observed);
@@ -120,11 +122,16 @@ impl Survey {
                         (found.health, found.problems) = unknown;
                         found.standbys.iter_mut().for_each(|standby| standby.state = "unknown");
                     }
-                    authorities.push(found);
+                    authorities.push((found, desired.issuer().urls));
                 }
                 Desired::Schedule(_) | Desired::Client(_) => {}
             }
         }
+        let authorities = authorities.into_iter().map(|(ca, urls)| {
+            let own = clusters.iter().zip(&issuers).filter(|(_, issuer)| ***issuer == urls);
+            ca.as_seen_by(own.map(|(cluster, _)| cluster))
+        });
+        let authorities = authorities.collect();
         let mut problems = self.unreachable_hosts.clone();
         let talos = self.talos_clusters();
         // Dependents whose cluster is out of scope have no row to appear in.

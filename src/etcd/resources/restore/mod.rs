@@ -8,6 +8,8 @@ pub(crate) mod point_in_time;
 
 use std::path::PathBuf;
 
+pub(crate) use backup::Backup;
+use backup::{Key, Place, Replay, read_sidecar_file};
 use model::{AttributeName, Diagnostic, Diagnostics};
 use planner::{
     backup::{
@@ -20,9 +22,6 @@ use planner::{
 use runtime::diagnostics::sentence;
 use store::{Bucket, KmsCiphertext, KmsClients, MAX_MANIFEST_BYTES};
 use tokio::sync::OnceCell;
-
-pub(crate) use backup::Backup;
-use backup::{Key, Place, Replay, read_sidecar_file};
 
 use crate::backup::{bucket, local_directory};
 
@@ -180,10 +179,35 @@ pub(crate) async fn find(
     subject: Subject<'_>,
     from: &str,
 ) -> Result<Backup, Error> {
+    find_for(Purpose::Restore, block, subject, from).await
+}
+
+/// Like [`find`], for a command that only reads the backup.
+pub(crate) async fn find_to_read(
+    block: &RestoreConfig,
+    subject: Subject<'_>,
+    from: &str,
+) -> Result<Backup, Error> {
+    find_for(Purpose::Read, block, subject, from).await
+}
+
+#[derive(Clone, Copy)]
+enum Purpose {
+    /// A revision is searched in all deltas, so that a second history with it is refused.
+    Restore,
+    Read,
+}
+
+async fn find_for(
+    purpose: Purpose,
+    block: &RestoreConfig,
+    subject: Subject<'_>,
+    from: &str,
+) -> Result<Backup, Error> {
     if let Some(cause) = block.source.missing_secrets().cause() {
         return Err(Error::Config(cause));
     }
-    let backup = Box::pin(locate(block, &subject, from)).await?;
+    let backup = Box::pin(locate(purpose, block, &subject, from)).await?;
     let salted = matches!(backup.key, Key::Salted(_)).then(|| backup.name.clone());
     let verified = Box::pin(backup.verified()).await;
     verified.map_err(|error| match salted {
@@ -206,7 +230,12 @@ async fn open_bucket(block: &RestoreConfig) -> Result<(S3, Bucket), Error> {
     Ok((settings, bucket))
 }
 
-async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Result<Backup, Error> {
+async fn locate(
+    purpose: Purpose,
+    block: &RestoreConfig,
+    subject: &Subject<'_>,
+    from: &str,
+) -> Result<Backup, Error> {
     if block.source.s3.is_null() {
         return local(block, from).await;
     }
@@ -222,9 +251,18 @@ async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Res
         let place = Box::pin(etcd_ansible::in_bucket(bucket, &folder, from)).await;
         return Box::pin(etcd_ansible::open(&keys, place, from)).await;
     }
-    let search =
-        Search { lineage: &subject.lineage, snapshot: named_snapshot(&folder, from)?, target };
-    let catalogue = match Box::pin(bucket.search(&settings.prefix, &cluster, &search)).await {
+    let search = Search {
+        lineage: &subject.lineage,
+        snapshot: named_snapshot(&folder, from)?,
+        target,
+        period: None,
+    };
+    let prefix = &settings.prefix;
+    let listed = match purpose {
+        Purpose::Restore => Box::pin(bucket.search(prefix, &cluster, &search)).await,
+        Purpose::Read => Box::pin(bucket.search_by_manifests(prefix, &cluster, &search)).await,
+    };
+    let catalogue = match listed {
         // Reading one snapshot needs no permission to list.
         Err(error) if error.kind == store::ErrorKind::Denied && target.is_none() => {
             Catalogue::new(Vec::new(), None)

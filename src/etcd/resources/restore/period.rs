@@ -4,19 +4,23 @@ use std::ops::RangeInclusive;
 
 use planner::backup::{
     RestoreConfig,
-    delta::{self, RecoveryTarget, Span, Unavailable},
+    delta::{self, RecoveryTarget, Span, Unavailable, Unread},
 };
 
 use super::{Backup, Error, Keys, Subject, open_bucket, point_in_time::Deltas};
 
-/// The span of a period in Unix seconds, and one opened delta for each of its entries.
+/// The span of a period in Unix seconds, with only the deltas that are needed, and each of them
+/// opened.
 pub(crate) async fn find(
     block: &RestoreConfig,
     subject: Subject<'_>,
     period: &RangeInclusive<i64>,
+    is_needed: impl Fn(&Unread) -> bool,
 ) -> Result<(Span, Vec<Backup>), Error> {
     let (settings, bucket) = open_bucket(block).await?;
-    let catalogue = Box::pin(bucket.catalogue(&settings.prefix, subject.name)).await?;
+    let catalogue =
+        Box::pin(bucket.search_period(&settings.prefix, subject.name, &subject.lineage, period))
+            .await?;
     let folder = delta::folder(&settings.prefix, subject.name);
     if catalogue.delta_files.is_none() {
         let doing = format!("listing {folder}");
@@ -28,7 +32,8 @@ pub(crate) async fn find(
     {
         return Err(disputed.into());
     }
-    let span = catalogue.span(&subject.lineage, period).ok_or(Unavailable::NoWindow)?;
+    let mut span = catalogue.span(&subject.lineage, period).ok_or(Unavailable::NoWindow)?;
+    span.deltas.retain(is_needed);
     let keys = Keys::new(block, Some(&settings));
     let deltas = Deltas { bucket: &bucket, keys: &keys, catalogue: &catalogue, folder };
     let entries: Vec<_> = span.deltas.iter().map(|one| (one.series.as_str(), &one.entry)).collect();

@@ -37,11 +37,20 @@ fn managed_keys_gaps_other_clusters_and_a_full_database_are_refused() -> Outcome
     let mut empty = command(site, &line(&target))?;
     expect_refusal(&empty.arg("").output()?.into(), "an empty prefix");
     expect_refusal(&undo(&format!("/blue/ {target}"))?, "keys of Kubernetes");
+    let preview = undo(&format!("/blue/ {target} --dry-run"))?;
+    preview.expect_ok();
+    preview.expect_output("undo refuses to write 1 key: the prefix covers keys of Kubernetes");
+    expect_refusal(
+        &undo(&format!("/pg/main/config --deleted {}", revision + 1))?,
+        "keys of Patroni",
+    );
     expect_refusal(&undo(&format!("/pg/main/config {target}"))?, "keys of Patroni");
     expect_refusal(&undo(&format!("/misspelt/ {target}"))?, "no key below /misspelt/");
     expect_refusal(&undo(&format!("/huge {target}"))?, "1 too large for a transaction");
-    expect_refusal(&undo("/plain/ --to-revision 1000")?, "etcd-node delta demo --now");
-    let mut anonymous = command(site, "history demo /plain/")?;
+    expect_refusal(&undo("/plain/ --to-revision 1000")?, "etcd has only revisions 1 to");
+    expect_refusal(&undo("/plain/ --deleted 2-1000")?, "the cluster's current revision");
+    expect_refusal(&undo("/plain/ --deleted 2")?, "no key below /plain/ was deleted");
+    let mut anonymous = command(site, "history demo /plain/ --key-file identity.txt")?;
     anonymous.env_remove("AWS_ACCESS_KEY_ID").env("HOME", site.directory());
     expect_refusal(&anonymous.output()?.into(), "Export AWS_ACCESS_KEY_ID");
     let mut read_only = command(site, &line(&format!("/plain/ {target} --yes")))?;
@@ -54,7 +63,8 @@ fn managed_keys_gaps_other_clusters_and_a_full_database_are_refused() -> Outcome
     keys.put("/filler", vec![1; 1 << 20])?;
     member.etcdctl(&["compact", &keys.delete("/filler")?.to_string(), "--physical"])?;
     scene.point(1)?;
-    run(site, "history demo / --key-file identity.txt")?.expect_output("Gap: no delta has");
+    run(site, "history demo / --key-file identity.txt")?
+        .expect_output("gap unknown: the changes after");
     let refused = undo(&format!("/plain/ --to-revision {in_gap}"))?;
     expect_refusal(&refused, "outside every recovery window");
 
@@ -120,7 +130,9 @@ fn snapshots_alone_suffice_with_a_passphrase_but_not_without_a_bucket() -> Outco
     let line = format!("undo demo /a --from {} --yes", newest_snapshot(&scene)?);
     expect_refusal(&run(site, &line)?, "pass --passphrase-file");
     expect_refusal(&run(site, &format!("{line} --schedule local"))?, "has no bucket");
-    for other in ["history demo /a".to_owned(), format!("undo demo /a --to-revision {revision}")] {
+    site.member(1).etcdctl(&["compact", &(revision + 1).to_string(), "--physical"])?;
+    let until = "history demo /a --until 1s".to_owned();
+    for other in [until, format!("undo demo /a --to-revision {revision}")] {
         expect_refusal(&run(site, &other)?, "has no deltas");
     }
     let line = format!("{line} --passphrase-file passphrase.txt");

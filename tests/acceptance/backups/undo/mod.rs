@@ -1,5 +1,6 @@
 //! The guide "Bring back deleted keys", and the limits that it lists.
 
+mod accidents;
 mod client;
 mod limits;
 
@@ -24,12 +25,7 @@ fn command(site: &Site, line: &str) -> Result<Command, Box<dyn Error>> {
     let line = line.trim_start_matches("terraform-provider-etcd ");
     let mut command = Command::new(workdir::provider(&Home::open()?)?.binary);
     command.current_dir(site.directory()).args(line.split_whitespace());
-    if line.starts_with("undo") {
-        let host = &site.hosts()[0];
-        command.args(["--ssh-config", "none", "--user", host.user()]);
-        command.arg("--identity").arg(host.private_key_file());
-        command.arg("--known-hosts").arg(host.known_hosts_file());
-    }
+    command.args(["--ssh-config", "none"]);
     let temporary = site.directory().join("tmp");
     fs::create_dir_all(&temporary)?;
     command.envs(site.environment.iter().cloned()).env("TMPDIR", temporary);
@@ -110,7 +106,8 @@ fn a_deleted_prefix_returns_under_a_watch_and_nothing_else_changes() -> Outcome 
     let mut expected = keys.values("/routes/")?;
     let before = scene.point(1)?;
 
-    let revision = keys.delete("/routes/")?.to_string();
+    let revision = keys.delete("/routes/")?;
+    let (revision, deletion) = (revision.to_string(), (revision + 1).to_string());
     keys.put("/routes/2", "newer")?;
     keys.put("/routes/new", "created later")?;
     keys.put("/other", "a later write")?;
@@ -123,24 +120,31 @@ fn a_deleted_prefix_returns_under_a_watch_and_nothing_else_changes() -> Outcome 
     let mut watch = keys.watch()?;
     let printed = |heading| {
         let blocks = demo_code(GUIDE, heading, "shell")?.concat();
-        let blocks = blocks.replace("88411", &revision).replace("PATH", &snapshot);
+        let blocks = blocks
+            .replace("88411", &revision)
+            .replace("88412", &deletion)
+            .replace("PATH", &snapshot);
         let blocks = blocks.replace("2026-12-21T14:03:00Z", &before.time);
         Ok::<_, Box<dyn Error>>(blocks.lines().map(str::to_owned).collect::<Vec<_>>())
     };
 
     let history = &printed("## 1. Find the change")?[0];
-    let changes = run(site, history)?;
-    changes.expect_output(r"44 keys, /routes/\x00\xff\x1b[2J to /routes/leader");
-    changes.expect_output(&format!("run undo with --to-revision {revision}."));
-    assert!(!changes.text.contains("s3cret") && !changes.text.contains("/other"), "{changes}");
+    let with_deltas = printed("## Go further back")?;
+    for line in [history, &with_deltas[0]] {
+        let changes = run(site, line)?;
+        changes.expect_output(r"44 keys, /routes/\x00\xff\x1b[2J to /routes/leader");
+        changes.expect_output("undo demo /routes/ --deleted REVISION");
+        assert!(!changes.text.contains("s3cret") && !changes.text.contains("/other"), "{changes}");
+    }
     let listed = command(site, &format!("{history} --json --values"))?.output()?.stdout;
     let listed: Json = serde_json::from_slice(&listed)?;
     let last = listed["changes"].as_array().and_then(|all| all.last()).ok_or("changes")?;
     assert_eq!([&last["key"], &last["value_base64"]], ["/routes/new", "Y3JlYXRlZCBsYXRlcg=="]);
 
-    let previews = printed("## Use a snapshot or a time")?;
-    run(site, &previews[0])?.expect_output("undo writes 42 keys");
-    run(site, &previews[1])?.expect_output("/routes/gone");
+    for preview in &with_deltas[1..3] {
+        run(site, preview)?.expect_output("undo writes 42 keys");
+    }
+    run(site, &with_deltas[3])?.expect_output("/routes/gone");
     let commands = printed("## 2. Write the keys back")?;
     assert_eq!(Asking::start(site, &commands[0])?.answer("")?.code, 1);
     run(site, &commands[0])?.expect_output("Pass --yes");
@@ -177,7 +181,9 @@ fn a_deleted_prefix_returns_under_a_watch_and_nothing_else_changes() -> Outcome 
     let logs = "cat /var/lib/etcd-node/log.jsonl; journalctl -o cat";
     let logs = site.hosts().iter().map(|host| host.root_text(&["sh", "-c", logs]));
     let logs = logs.collect::<Result<String, _>>()?;
-    assert!(logs.contains("undo of 41 keys below /routes/"));
+    let position = |words: &str| logs.find(words).ok_or_else(|| format!("{words} is not logged"));
+    assert!(position("started: undo of 42 keys below /routes/")? < position("PutKeys")?);
+    position("done: undo of 41 keys below /routes/")?;
     assert!(!logs.contains("s3cret") && !logs.contains("AGE-SECRET-KEY"));
     site.expect_no_change()?;
     scene.site.down()

@@ -120,7 +120,7 @@ impl Scene {
         let [stop, delete, start, ..] = &steps[..] else { return Err("three commands".into()) };
         run(self.replica(), stop)?;
         self.restore()?;
-        run(&self.site.hosts()[0], delete)?;
+        self.site.shell(delete)?.expect_ok();
         wait(self.primary(), "the primary has the leader key", || self.leads())?;
         run(self.replica(), start).map(drop)
     }

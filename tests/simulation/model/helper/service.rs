@@ -200,6 +200,35 @@ impl Node for Helper {
         self.unexpected("PutKeys")
     }
 
+    type ReadHistoryStream = tokio_stream::Empty<Result<wire::ReadHistoryResponse, Status>>;
+
+    async fn read_history(
+        &self,
+        _: Request<wire::ReadHistoryRequest>,
+    ) -> Answer<Self::ReadHistoryStream> {
+        self.unexpected("ReadHistory")
+    }
+
+    async fn read_usage(
+        &self,
+        _: Request<wire::ReadUsageRequest>,
+    ) -> Answer<wire::ReadUsageResponse> {
+        self.unexpected("ReadUsage")
+    }
+
+    type RunEtcdctlStream = tokio_stream::Empty<Result<wire::RunEtcdctlResponse, Status>>;
+
+    async fn run_etcdctl(
+        &self,
+        _: Request<Streaming<wire::RunEtcdctlRequest>>,
+    ) -> Answer<Self::RunEtcdctlStream> {
+        self.unexpected("RunEtcdctl")
+    }
+
+    async fn read_logs(&self, _: Request<wire::ReadLogsRequest>) -> Answer<wire::ReadLogsResponse> {
+        self.unexpected("ReadLogs")
+    }
+
     async fn find_v2_content(
         &self,
         request: Request<wire::FindV2ContentRequest>,

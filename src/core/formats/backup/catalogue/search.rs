@@ -1,4 +1,4 @@
-//! The deltas that a restore has to list.
+//! The deltas that a restore or a command has to list.
 //!
 //! A delta every minute adds a page to the listing every 17 hours, but a restore replays only those
 //! between one snapshot and its target. Names sort by time within a series, so a listing can skip
@@ -12,6 +12,7 @@ use std::{collections::BTreeSet, ops::RangeInclusive};
 
 use super::{Catalogue, Choice};
 use crate::backup::{
+    Listed,
     delta::{Entry, RecoveryTarget, Unavailable, hour_prefix},
     history::Lineage,
     name::BackupName,
@@ -25,20 +26,54 @@ pub struct Search<'a> {
     pub snapshot: Option<BackupName>,
     /// `None` for a snapshot without its deltas.
     pub target: Option<RecoveryTarget>,
+    /// A period in Unix seconds whose deltas are needed too. A revision is expected in it.
+    pub period: Option<RangeInclusive<i64>>,
 }
 
-impl Search<'_> {
+impl<'a> Search<'a> {
+    /// The search for the newest recovery point.
+    pub fn latest(lineage: &'a Lineage) -> Self {
+        Self { lineage, snapshot: None, target: Some(RecoveryTarget::Latest), period: None }
+    }
+
     /// The margin of each attempt, in seconds. The last one skips nothing.
     pub fn margins_s(&self) -> &'static [Option<i64>] {
         match (&self.snapshot, self.target) {
             // Any timeline may have this revision, and a second one makes it ambiguous.
-            (None, Some(RecoveryTarget::Revision(_))) => &[None],
+            (None, Some(RecoveryTarget::Revision(_))) if self.period.is_none() => &[None],
             _ => &[Some(3600), Some(2 * 86_400), None],
         }
     }
 }
 
+/// The path after which a listing of deltas may continue from `path`, if it needs only these times.
+pub fn skip_outside(
+    spans: impl IntoIterator<Item = RangeInclusive<i64>>,
+    path: &str,
+) -> Option<String> {
+    let (series, name) = path.split_once('/')?;
+    let at_s = Entry::for_object(name)?.at_s;
+    let ahead = spans.into_iter().filter(|span| at_s <= *span.end());
+    match ahead.map(|span| *span.start()).min() {
+        Some(start_s) if start_s <= at_s => None,
+        Some(start_s) => Some(format!("{series}/{}", hour_prefix(start_s))),
+        // `~` sorts after every name.
+        None => Some(format!("{series}/~")),
+    }
+}
+
 impl Catalogue {
+    /// Keeps only the deltas from a time on. The first page of a listing has older ones, which
+    /// would look like a window that ends with that page.
+    pub fn set_deltas_since(&mut self, mut files: Vec<Listed>, since_s: i64) {
+        files.retain(|file| {
+            let entry = file.path.split_once('/').and_then(|(_, name)| Entry::for_object(name));
+            entry.is_some_and(|entry| entry.at_s >= since_s)
+        });
+        self.set_deltas(Some(files));
+        self.deltas_since_s = Some(since_s);
+    }
+
     /// Chooses the snapshot and the deltas that a search asks for.
     pub fn find(&self, search: &Search<'_>) -> Result<Choice, Unavailable> {
         match (search.snapshot.clone(), search.target) {
@@ -66,20 +101,46 @@ impl Catalogue {
         }
     }
 
+    /// Whether [`Self::span`] of the search's period is final. A skipped stretch looks like a gap
+    /// that extends beyond the margin.
+    pub fn has_whole_period(&self, search: &Search<'_>, margin_s: i64) -> bool {
+        let Some(period) = search.period.as_ref().filter(|_| self.skips_deltas) else {
+            return true;
+        };
+        let listed = period.start() - margin_s..=period.end().saturating_add(margin_s);
+        self.span(search.lineage, period).is_some_and(|span| {
+            let mut points = span.gaps.iter().flat_map(|gap| [gap.after, gap.until]);
+            span.end.at_s >= *listed.start() && points.all(|point| listed.contains(&point.at_s))
+        })
+    }
+
+    /// Whether the current incarnation of a lineage had started by a time, so that no earlier
+    /// snapshot can affect what followed.
+    pub fn had_started(&self, lineage: &Lineage, at_s: i64) -> bool {
+        self.start_times().get(&lineage.identity()).is_some_and(|start_s| *start_s <= at_s)
+    }
+
+    /// The snapshots whose revisions rise, oldest first: those of the lineage, or else those of the
+    /// only cluster in the folder.
+    pub fn successive_snapshots(&self, lineage: &Lineage) -> Vec<BackupName> {
+        let own = self.of(lineage).snapshots;
+        match Vec::from_iter(self.ids())[..] {
+            [only] if own.is_empty() => {
+                Vec::from_iter(self.of(&Lineage::latest_of(only)).snapshots)
+            }
+            _ => Vec::from_iter(own),
+        }
+    }
+
     /// The path after which the listing of the deltas may continue, when a page has ended at
     /// `path`. `None` if the search needs the next page.
     pub fn skip_deltas(&self, search: &Search<'_>, margin_s: i64, path: &str) -> Option<String> {
-        let (series, name) = path.split_once('/')?;
-        let (history, schedule) = series.split_once('-')?;
-        let at_s = Entry::for_object(name)?.at_s;
-        let spans = self.spans(search, history, schedule).into_iter();
-        let ahead = spans.filter(|span| at_s <= span.end().saturating_add(margin_s));
-        match ahead.map(|span| span.start() - margin_s).min() {
-            Some(start_s) if start_s <= at_s => None,
-            Some(start_s) => Some(format!("{series}/{}", hour_prefix(start_s))),
-            // `~` sorts after every name.
-            None => Some(format!("{series}/~")),
-        }
+        let (history, schedule) = path.split_once('/')?.0.split_once('-')?;
+        let spans = self.spans(search, history, schedule).into_iter().chain(search.period.clone());
+        let widened = |span: RangeInclusive<i64>| {
+            span.start() - margin_s..=span.end().saturating_add(margin_s)
+        };
+        skip_outside(spans.map(widened), path)
     }
 
     /// The times of the deltas that a search needs from one series.

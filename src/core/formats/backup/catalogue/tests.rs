@@ -118,7 +118,12 @@ fn only_an_ancestors_data_from_before_the_recovery_is_of_a_lineage() {
     let all = catalogue(&[("a", 100), ("ar2", 115), ("a", 300), ("d", 400)]);
     let recovered = lineage("ar2", &[]);
     let is_own = |history, taken_s, target| {
-        let search = Search { lineage: &recovered, snapshot: Some(name(history, taken_s)), target };
+        let search = Search {
+            lineage: &recovered,
+            snapshot: Some(name(history, taken_s)),
+            target,
+            period: None,
+        };
         all.is_of(&recovered, &all.find(&search).expect("a named snapshot"))
     };
     assert!(is_own("ar2", 115, Some(Latest)) && is_own("a", 100, Some(Revision(110))));

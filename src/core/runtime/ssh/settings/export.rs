@@ -1,12 +1,11 @@
 //! The `ssh` block with which the provider logs in as a command did.
 
-use std::path::Path;
-
 use host::{Identity, KnownHosts, SshTarget};
 use model::{Attr, Diagnostic};
 use planning::config::node::NodeConfig;
 
 use super::{Connection, DEFAULT_KEY_FILES, JumpHostConfig, LoginConfig, Settings, expand_home};
+use crate::ssh::paths::portable;
 
 impl Settings {
     /// The attributes of the block, without secrets. `node` is the host that the user named.
@@ -21,7 +20,7 @@ impl Settings {
                     agent: self.login.agent.into(),
                     ..credentials(&self.login.keys, &self.login.known_hosts)
                 },
-                config_file: portable(config.path()),
+                config_file: portable(config.path()).into(),
                 ..Connection::default()
             },
             _ => explicit_settings(&target),
@@ -57,22 +56,13 @@ fn credentials(identities: &[Identity], known_hosts: &[KnownHosts]) -> LoginConf
     if let Some(Identity::KeyFile { path, .. }) = identities.first()
         && (identities.len() == 1 || !defaults.contains(path))
     {
-        block.private_key_file = portable(path);
+        block.private_key_file = portable(path).into();
         if identities.iter().any(|identity| matches!(identity, Identity::Agent { .. })) {
             block.agent = true.into();
         }
     }
     if let Some(KnownHosts::File(path)) = known_hosts.first() {
-        block.known_hosts_file = portable(path);
+        block.known_hosts_file = portable(path).into();
     }
     block
-}
-
-/// An absolute path, or one that starts with `~/.ssh`.
-fn portable(path: &Path) -> Attr<String> {
-    let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-    Attr::Known(match absolute.strip_prefix(expand_home("~/.ssh")) {
-        Ok(rest) => format!("~/.ssh/{}", rest.display()),
-        Err(_) => absolute.display().to_string(),
-    })
 }

@@ -1,16 +1,23 @@
 //! Problems of the members' data.
 
 use formats::etcd::{alarm::Alarm, divergence::Verdict};
+use model::Diagnostics;
 
 use crate::{
-    etcd_cluster::render::compaction,
-    etcd_cluster::state::{
-        cluster::ClusterState,
-        corruption,
-        quota::{is_nearly_full, mebibytes},
-        status::{alarm_source, raised},
+    etcd_cluster::{
+        change::Desired,
+        findings::space::space_remedy,
+        render::compaction,
+        state::{
+            cluster::ClusterState,
+            corruption,
+            quota::{is_nearly_full, mebibytes},
+            status::{alarm_source, raised},
+        },
     },
+    lifecycle::on_hosts::OnHostsExt as _,
     name::NodeKey,
+    observation::observed::Observed,
     options::attribute_of,
     pki::renewal::TIMER_HELPER,
     problem::{Action, Problem, ProblemKind},
@@ -19,20 +26,31 @@ use crate::{
 /// etcd keeps an alarm until it is disarmed, even after its cause is fixed.
 pub(super) fn alarms(state: &ClusterState<'_>) -> Vec<Problem> {
     let problem = |(id, alarm): (u64, Alarm)| {
-        let (kind, detail) = match alarm {
+        let (kind, detail, is_repaired) = match alarm {
             Alarm::NoSpace => (
                 ProblemKind::NoSpaceAlarm,
-                "The database has reached its quota, and the cluster rejects all writes except \
-                 deletions.",
+                format!(
+                    "The database has reached its quota, and the cluster rejects all writes except \
+                     deletions. {}",
+                    usage_hint(state)
+                ),
+                state.nodes().any(|key| space_remedy(state, key).is_some()),
             ),
             Alarm::Corrupt => (
                 ProblemKind::CorruptAlarm,
-                "The members' data is inconsistent, and the cluster rejects writes.",
+                "The members' data is inconsistent, and the cluster rejects writes.".to_owned(),
+                corruption::verdict(state)
+                    .is_some_and(|verdict| state.nodes().any(|key| verdict.drift(key).is_some())),
             ),
-            Alarm::Other(_) => (ProblemKind::OtherAlarm, "This provider does not know that alarm."),
+            Alarm::Other(_) => (
+                ProblemKind::OtherAlarm,
+                "This provider does not know that alarm.".to_owned(),
+                false,
+            ),
         };
         let source = alarm_source(state, id);
-        Problem::new(kind, format!("{source} raised the alarm {alarm}")).detail(detail)
+        let problem = Problem::new(kind, format!("{source} raised the alarm {alarm}"));
+        problem.detail(detail).repaired_if(is_repaired)
     };
     raised(state).into_iter().map(problem).collect()
 }
@@ -89,7 +107,26 @@ pub(super) fn full_database(state: &ClusterState<'_>, key: &NodeKey) -> Option<P
     };
     let mut problem = Problem::new(ProblemKind::DatabaseNearlyFull, text);
     problem.action = command.map(|command| Action::OnHost { host: host.clone(), command });
-    Some(problem.at(attribute_of("quota-backend-bytes")).detail(
-        "When the database reaches the quota, etcd rejects writes and raises a NOSPACE alarm.",
-    ))
+    let detail = format!(
+        "When the database reaches the quota, etcd rejects writes and raises a NOSPACE alarm. {}",
+        usage_hint(state)
+    );
+    let problem = problem.at(attribute_of("quota-backend-bytes")).detail(detail);
+    Some(problem.repaired_if(space_remedy(state, key).is_some()))
+}
+
+fn usage_hint(state: &ClusterState<'_>) -> String {
+    format!("`terraform-provider-etcd usage {}` shows what fills it.", state.desired.name)
+}
+
+/// The warnings of an apply after which the cluster still rejects writes, because the compaction
+/// has not made enough room.
+pub fn warn_if_still_full(desired: &Desired, observed: &Observed) -> Diagnostics {
+    let state = &ClusterState::new(desired, observed);
+    let mut problems = alarms(state);
+    problems.retain(|problem| problem.kind == ProblemKind::NoSpaceAlarm);
+    if !problems.is_empty() {
+        problems.extend(state.nodes().filter_map(|key| full_database(state, key)));
+    }
+    desired.warnings(problems.into_iter().map(|problem| problem.repaired_if(false)))
 }

@@ -4,6 +4,7 @@ mod availability;
 mod data;
 mod hosts;
 
+pub use self::data::warn_if_still_full;
 use crate::{
     etcd_cluster::{
         findings::drift::drift_entries,

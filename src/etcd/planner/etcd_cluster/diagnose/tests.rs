@@ -85,13 +85,14 @@ fn a_full_database_file_has_the_command_that_frees_it() {
 #[test]
 fn warns_about_a_full_database_an_alarm_and_an_unmanaged_member() {
     let full = |observed: &mut Observed| {
-        etcd_mut(observed, "2").database_size_bytes = 1700 << 20;
+        let etcd = etcd_mut(observed, "2");
+        (etcd.database_size_bytes, etcd.database_used_bytes) = (1700 << 20, 1600 << 20);
     };
     check(
         full,
         &expect![[r#"
             Cluster k8s: the database on 10.0.1.12 uses 1700 MiB of its 2048 MiB quota
-            When the database reaches the quota, etcd rejects writes and raises a NOSPACE alarm.
+            When the database reaches the quota, etcd rejects writes and raises a NOSPACE alarm. `terraform-provider-etcd usage k8s` shows what fills it.
             Hint: Compact and defragment the database, or increase quota_backend_bytes."#]],
     );
     let alarm = |observed: &mut Observed| {
@@ -100,12 +101,42 @@ fn warns_about_a_full_database_an_alarm_and_an_unmanaged_member() {
             etcd_mut(observed, key).alarms = vec![(id, Alarm::NoSpace)];
         }
     };
+    // The plan disarms it, and the CLI would print the warning after that.
     check(
         alarm,
         &expect![[r#"
-            Cluster k8s: node 2 (10.0.1.12) raised the alarm NOSPACE
-            The database has reached its quota, and the cluster rejects all writes except deletions.
-            Hint: A timer clears the alarm within minutes if old revisions fill the database, and so does an apply. If the alarm remains, raise quota_backend_bytes or delete keys, and apply."#]],
+        Cluster k8s: node 2 (10.0.1.12) raised the alarm NOSPACE
+        The database has reached its quota, and the cluster rejects all writes except deletions. `terraform-provider-etcd usage k8s` shows what fills it.
+        Hint: A timer clears the alarm within minutes if old revisions fill the database, and so does an apply. If the alarm remains, raise quota_backend_bytes or delete keys, and apply."#]],
+    );
+    let desired = desired(3);
+    let mut after_apply = observed(&desired);
+    alarm(&mut after_apply);
+    let warnings = super::warn_if_still_full(&desired, &after_apply);
+    assert!(warnings.0[0].summary.ends_with("raised the alarm NOSPACE"), "{warnings:?}");
+    let full_of_keys = |observed: &mut Observed| {
+        alarm(observed);
+        for key in ["1", "2", "3"] {
+            let etcd = etcd_mut(observed, key);
+            (etcd.database_size_bytes, etcd.database_used_bytes) = (2048 << 20, 2040 << 20);
+            etcd.has_history = false;
+        }
+    };
+    check(
+        full_of_keys,
+        &expect![[r#"
+        Cluster k8s: node 2 (10.0.1.12) raised the alarm NOSPACE
+        The database has reached its quota, and the cluster rejects all writes except deletions. `terraform-provider-etcd usage k8s` shows what fills it.
+        Hint: A timer clears the alarm within minutes if old revisions fill the database, and so does an apply. If the alarm remains, raise quota_backend_bytes or delete keys, and apply.
+        Cluster k8s: the database on 10.0.1.11 uses 2048 MiB of its 2048 MiB quota; live keys fill it: delete keys, or set quota_backend_bytes = 4294967296
+        When the database reaches the quota, etcd rejects writes and raises a NOSPACE alarm. `terraform-provider-etcd usage k8s` shows what fills it.
+        Hint: Compact and defragment the database, or increase quota_backend_bytes.
+        Cluster k8s: the database on 10.0.1.12 uses 2048 MiB of its 2048 MiB quota; live keys fill it: delete keys, or set quota_backend_bytes = 4294967296
+        When the database reaches the quota, etcd rejects writes and raises a NOSPACE alarm. `terraform-provider-etcd usage k8s` shows what fills it.
+        Hint: Compact and defragment the database, or increase quota_backend_bytes.
+        Cluster k8s: the database on 10.0.1.13 uses 2048 MiB of its 2048 MiB quota; live keys fill it: delete keys, or set quota_backend_bytes = 4294967296
+        When the database reaches the quota, etcd rejects writes and raises a NOSPACE alarm. `terraform-provider-etcd usage k8s` shows what fills it.
+        Hint: Compact and defragment the database, or increase quota_backend_bytes."#]],
     );
     let unmanaged = |observed: &mut Observed| {
         let other = MemberFact { id: 0xabc, name: "other".to_owned(), ..MemberFact::default() };

@@ -21,6 +21,11 @@ pub(crate) fn relation(host: &HostFacts, cluster: ClusterIdentity<'_>) -> Option
     Some(ClusterIdentity { id, incarnation }.relative_to(cluster))
 }
 
+/// Whether a host has this cluster, and not another incarnation or another one of its name.
+pub fn is_on_host(desired: &Desired, host: &HostFacts) -> bool {
+    relation(host, desired.identity()) == Some(Relation::Same)
+}
+
 /// Whether a host only has what a recovery of `lost` has installed before its first quorum.
 pub(crate) fn has_unfinished_recovery(host: &HostFacts, lost: ClusterIdentity<'_>) -> bool {
     host.journal.as_ref().is_some_and(|journal| journal.id == lost.id)

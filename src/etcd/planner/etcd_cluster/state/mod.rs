@@ -29,7 +29,7 @@ pub use self::{
         versions::downgrade_blocks_start,
     },
     interrupted_join::{added, manifests_before_step},
-    lineage::{incarnation, lineage, next_incarnation, unsaved_recovery},
+    lineage::{incarnation, is_on_host, lineage, next_incarnation, unsaved_recovery},
     network::reachability::{
         client_ports, cut_off, firewall_hint as firewall_hint_for_peers, former_peer_ports,
         peer_ports,

@@ -12,7 +12,9 @@ use planner::{
 use super::schedules::{CONCURRENCY, Host, Schedule, call_any, select};
 use crate::{
     clock::now_ms,
-    command::{CommandResult, Output, arguments::BackupsArguments, login::host_access},
+    command::{
+        CommandResult, Output, arguments::BackupsArguments, login::host_access, states::scope,
+    },
     etcd_status::HostAccess,
 };
 
@@ -27,11 +29,12 @@ struct Place<'a> {
 }
 
 pub(in crate::command) fn run(arguments: &BackupsArguments) -> CommandResult {
-    let access = host_access(&arguments.login)?;
+    let scope = scope(&arguments.sources)?;
+    let access = host_access(&arguments.login, &scope)?;
     tokio::runtime::Runtime::new()?.block_on(async {
-        let selection = Box::pin(select(&access, &arguments.sources, &arguments.clusters)).await?;
+        let selection = Box::pin(select(&access, &scope, &arguments.clusters)).await?;
         let places = stream::iter(places(&selection.schedules));
-        let listed = places.map(|place| list(&access, place, arguments.limit));
+        let listed = places.map(|place| list(&access, place, arguments));
         let mut listings: Vec<BackupListing> = listed.buffered(CONCURRENCY).collect().await;
         access.pool.close().await;
         listings.extend(
@@ -79,11 +82,18 @@ fn places(schedules: &[Schedule]) -> Vec<Place<'_>> {
     places
 }
 
-async fn list(access: &HostAccess, place: Place<'_>, limit: u32) -> BackupListing {
+async fn list(
+    access: &HostAccess,
+    place: Place<'_>,
+    arguments: &BackupsArguments,
+) -> BackupListing {
     let request = &ListBackupsRequest {
         schedule: place.schedule.desired.name.to_string(),
         in_bucket: place.host.is_none(),
-        limit,
+        limit: arguments.limit,
+        // The summary of all clusters has no windows.
+        windows_period_s: (arguments.json || !arguments.clusters.is_empty())
+            .then_some(arguments.windows.period.as_secs()),
     };
     let hosts = place.host.map_or(place.schedule.hosts.as_slice(), std::slice::from_ref);
     let listed = call_any(access, hosts, CALL, None, rpc!(list_backups, request.clone()));
@@ -113,6 +123,8 @@ async fn list(access: &HostAccess, place: Place<'_>, limit: u32) -> BackupListin
                 to_revision: window.to_revision,
             });
             listing.recovery_windows = windows.collect();
+            listing.recovery_windows_since =
+                response.windows_since_s.map(|at_s| Timestamp(at_s.saturating_mul(1000)));
             listing.count = response.count;
             listing.total_bytes = response.total_bytes;
         }

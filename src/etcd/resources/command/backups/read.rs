@@ -1,6 +1,6 @@
 //! How a command finds, decrypts and downloads a backup on the controller.
 
-use std::{error::Error, fs::File, io::BufReader};
+use std::{fs::File, io::BufReader};
 
 use model::Attr;
 use planner::backup::{RestoreConfig, RestoreSource, S3, S3Download, S3Place};
@@ -12,11 +12,12 @@ use tokio::{
 };
 
 use crate::{
-    command::arguments::{KeyArguments, PlaceArguments},
+    command::{
+        Failure,
+        arguments::{KeyArguments, PlaceArguments},
+    },
     restore::{self, Backup, point_in_time},
 };
-
-pub(in crate::command) type Failure = Box<dyn Error>;
 
 /// Formats an error so that it names the command's flags instead of attributes.
 pub(in crate::command) fn explain(error: &restore::Error) -> String {

@@ -12,10 +12,10 @@ use planner::{
 use runtime::progress::Progress;
 use store::{Bucket, database};
 
-use super::read::{self, Failure, explain};
+use super::read::{self, explain};
 use crate::{
     clock::now_ms,
-    command::{CommandResult, arguments::RecoverArguments},
+    command::{CommandResult, Failure, arguments::RecoverArguments},
     restore::{self, Backup, Subject, point_in_time},
 };
 
@@ -30,7 +30,7 @@ pub(in crate::command) fn run(arguments: &RecoverArguments) -> CommandResult {
     let settings = read::check(&config)?;
     let text = tokio::runtime::Runtime::new()?.block_on(Box::pin(async {
         if let Some(output) = &arguments.output {
-            let found = restore::find(
+            let found = restore::find_to_read(
                 &config,
                 Subject { name: &name, lineage: Lineage::default() },
                 &arguments.from,
@@ -46,7 +46,8 @@ pub(in crate::command) fn run(arguments: &RecoverArguments) -> CommandResult {
             ) + "\n");
         }
         let bucket = Bucket::open(&settings, None).await?;
-        let catalogue = bucket.catalogue(&settings.prefix, &name).await?;
+        let catalogue =
+            bucket.catalogue(&settings.prefix, &name, Some(arguments.windows.period)).await?;
         let folder = folder(&settings.prefix, &name);
         let listed = catalogue.backups().iter().take(arguments.limit);
         let reads = stream::iter(listed).map(|(name, _)| bucket.revision_at_least(&folder, name));
@@ -90,6 +91,7 @@ fn list(catalogue: &Catalogue, revisions: Vec<Option<i64>>) -> BackupListing {
         total_bytes: backups.iter().map(|(_, size)| size).sum(),
         backups: latest.collect(),
         recovery_windows: windows.collect(),
+        recovery_windows_since: catalogue.deltas_since_s.map(|at_s| Timestamp(at_s * 1000)),
         ..BackupListing::default()
     }
 }

@@ -12,10 +12,7 @@ use runtime::{
 };
 use tonic::{Response, Status};
 
-use crate::{
-    command::{arguments::SourceArguments, status::scope},
-    etcd_status::{Depth, Desired, HostAccess, Survey},
-};
+use crate::etcd_status::{Depth, Desired, HostAccess, Scope, Survey};
 
 /// How many schedules are worked on at once. Their clusters may share hosts.
 pub(super) const CONCURRENCY: usize = 4;
@@ -41,11 +38,10 @@ pub(super) struct Host {
 /// Selects the clusters with these names, or all if there are none.
 pub(super) async fn select(
     access: &HostAccess,
-    sources: &SourceArguments,
+    scope: &Scope,
     names: &[String],
 ) -> Result<Selection, Box<dyn Error>> {
-    let scope = scope(sources)?;
-    let survey = Survey::run(access, &scope, Depth::Status).await;
+    let survey = Survey::run(access, scope, Depth::Status).await;
     // That host may be the only one of a cluster, which would then be left out silently.
     if let Some(problem) = survey.unreachable_hosts().first()
         && names.is_empty()

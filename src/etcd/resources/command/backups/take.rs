@@ -9,7 +9,9 @@ use runtime::progress::Progress;
 
 use super::schedules::{CONCURRENCY, Schedule, call_any, select};
 use crate::{
-    command::{CommandResult, Output, arguments::BackupArguments, login::host_access},
+    command::{
+        CommandResult, Output, arguments::BackupArguments, login::host_access, states::scope,
+    },
     etcd_status::HostAccess,
 };
 
@@ -17,9 +19,10 @@ use crate::{
 const CALL: (&str, Duration) = ("RunBackupSchedule", Duration::from_hours(24));
 
 pub(in crate::command) fn run(arguments: &BackupArguments) -> CommandResult {
-    let access = host_access(&arguments.login)?;
+    let scope = scope(&arguments.sources)?;
+    let access = host_access(&arguments.login, &scope)?;
     tokio::runtime::Runtime::new()?.block_on(async {
-        let selection = Box::pin(select(&access, &arguments.sources, &arguments.clusters)).await?;
+        let selection = Box::pin(select(&access, &scope, &arguments.clusters)).await?;
         let taken = stream::iter(&selection.schedules).map(|schedule| take(&access, schedule));
         let mut runs: Vec<BackupRun> = taken.buffered(CONCURRENCY).collect().await;
         access.pool.close().await;

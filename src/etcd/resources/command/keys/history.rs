@@ -1,89 +1,107 @@
-//! The `history` command, which needs the state and the bucket, but no host.
+//! The `history` command. It reads the deltas and etcd's own history, and either one is enough.
 
-use std::slice;
-
-use futures::{StreamExt as _, TryStreamExt as _, stream};
+use host::proto::ReadHistoryRequest;
 use planner::{
-    backup::delta::Unread,
     etcd_status::Timestamp,
-    undo::{History, Period, SavedChange},
+    key::Change,
+    undo::{History, ListedChange, Period, Prefix},
 };
-use runtime::progress::Progress;
-use store::database;
+use presentation::history::Request;
 
-use super::source::Source;
+use super::backups::Backups;
 use crate::{
     clock::now_ms,
     command::{
-        CommandResult,
+        CommandResult, Failure,
         arguments::HistoryArguments,
-        backups::read::{self, Failure},
+        cluster::Cluster,
+        member::{Choice, Member},
+        note,
     },
-    restore::{Backup, period},
 };
 
-/// Most deltas are small, so their time is that of the request.
-const CONCURRENT_READS: usize = 4;
-
-pub(in crate::command) fn run(arguments: &HistoryArguments) -> CommandResult {
+pub(in crate::command) async fn run(arguments: &HistoryArguments) -> CommandResult {
     let now = Timestamp(now_ms());
     let period = Period::parse(&arguments.since, arguments.until.as_deref(), now.0 / 1000)?;
-    let source = Source::read(&arguments.subject.cluster, &arguments.source)?;
-    read::check(&source.block)?;
-    let history =
-        tokio::runtime::Runtime::new()?.block_on(Box::pin(list(arguments, &source, period)))?;
-    let prefix = &arguments.subject.key_prefix;
+    let (name, prefix) = arguments.subject.with_prefix()?;
+    let cluster = Cluster::find(&arguments.source.sources(), &arguments.login, name).await?;
+    let history = Box::pin(list(arguments, &cluster, &prefix, period)).await;
+    cluster.access.pool.close().await;
+    let cluster = cluster.desired.name.as_str();
+    let request = Request { cluster, prefix: &prefix, shows_values: arguments.values };
     let text = if arguments.json {
-        let json = presentation::history::json(&history, prefix, arguments.values);
-        serde_json::to_string_pretty(&json)? + "\n"
+        serde_json::to_string_pretty(&presentation::history::json(&history?, &request))? + "\n"
     } else {
-        presentation::history::text(&history, prefix, arguments.values, now)
+        presentation::history::text(&history?, &request, now)
     };
     Ok(text.into())
 }
 
 async fn list(
     arguments: &HistoryArguments,
-    source: &Source,
+    cluster: &Cluster,
+    prefix: &Prefix,
     period: Period,
 ) -> Result<History, Failure> {
-    let progress = Progress::count("reading the deltas");
-    let found = period::find(&source.block, source.subject(), &period.0).await;
-    let (span, deltas) = found.map_err(|error| source.explain(&error))?;
-    let mut changes = Vec::new();
-    {
-        let reads = stream::iter(span.deltas.iter().zip(&deltas));
-        let reads = reads.map(|(unread, delta)| changes_of(arguments, unread, delta));
-        let mut reads = reads.buffered(CONCURRENT_READS);
-        let mut done = 0;
-        while let Some(found) = reads.try_next().await? {
-            changes.extend(found);
-            done += 1;
-            progress.at(done, Some(deltas.len() as u64));
-        }
+    let backups = Backups::of(cluster, &arguments.source);
+    let needs_deltas = period.has_end || arguments.source.names_bucket();
+    let without_deltas = History::of_deltas(period.clone(), None, Vec::new());
+    let (mut history, lack) = match backups {
+        backups if needs_deltas => (of_deltas(arguments, &backups?, prefix, period).await?, None),
+        Ok(backups) if backups.has_deltas() => match backups.key_flag() {
+            Some(flag) => (without_deltas, Some(format!("pass {flag}"))),
+            None => match of_deltas(arguments, &backups, prefix, period).await {
+                Ok(history) => (history, None),
+                Err(error) => (without_deltas, Some(error.to_string())),
+            },
+        },
+        _ => (without_deltas, None),
+    };
+    if let Some(lack) = lack {
+        note(&format!("The deltas, which have times and older changes, were not read: {lack}."));
     }
-    Ok(History { period, span, changes })
+    let Some(after) = history.needs_live_after() else { return Ok(history) };
+    let request = ReadHistoryRequest {
+        prefixes: vec![prefix.as_bytes().to_vec()],
+        after,
+        puts_until: if arguments.deletions { 0 } else { i64::MAX },
+        with_deletions: true,
+        with_values: arguments.values,
+        max_revisions: Some(arguments.limit),
+        ..ReadHistoryRequest::default()
+    };
+    let live = async { Member::find(cluster, Choice::Healthy).await?.history(request).await };
+    match Box::pin(live).await {
+        Ok((bounds, changes)) => history.add_live(bounds, changes),
+        Err(error) if history.span.is_some() => {
+            note(&format!("Only the deltas were read, which lack the latest changes: {error}."));
+        }
+        Err(error) => return Err(error),
+    }
+    Ok(history)
 }
 
-async fn changes_of(
+async fn of_deltas(
     arguments: &HistoryArguments,
-    unread: &Unread,
-    delta: &Backup,
-) -> Result<Vec<SavedChange>, Failure> {
-    let prefix = arguments.subject.key_prefix.clone();
-    let keeps_values = arguments.values;
-    let Unread { after, entry, .. } = unread.clone();
-    read::with_deltas(slice::from_ref(delta), move |content| {
-        let mut found = Vec::new();
-        database::changes(content, after, entry.to, |mut change| {
-            if let Some(stored) = change.stored.as_mut().filter(|_| !keeps_values) {
-                stored.value = Vec::new();
-            }
-            if prefix.covers(&change.key) {
-                found.push(SavedChange { change, by_s: entry.at_s });
-            }
-        })?;
-        Ok(found)
-    })
-    .await
+    backups: &Backups<'_>,
+    prefix: &Prefix,
+    period: Period,
+) -> Result<History, Failure> {
+    let deltas = backups.deltas(&period.seconds, |_| true).await?;
+    let (prefix, keeps_values, keeps_puts) =
+        (prefix.clone(), arguments.values, !arguments.deletions);
+    let filter = move |mut change: Change| {
+        if let Some(stored) = change.stored.as_mut().filter(|_| !keeps_values) {
+            stored.value = Vec::new();
+        }
+        (prefix.covers(&change.key) && (keeps_puts || change.stored.is_none())).then_some(change)
+    };
+    let mut listed = Vec::new();
+    let reading = deltas.read(filter, |delta, changes| {
+        let by_s = Some(delta.entry.at_s);
+        listed.extend(changes.into_iter().map(|change| ListedChange { change, by_s }));
+        Ok(())
+    });
+    reading.await?;
+    Ok(History::of_deltas(period, Some(deltas.span), listed))
 }

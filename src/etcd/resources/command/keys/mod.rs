@@ -1,7 +1,8 @@
 //! The commands for single keys: `history` reads their past, and `undo` writes it back. The rules
 //! are in [`planner::undo`].
 
-mod cluster;
+mod backups;
 pub(super) mod history;
-mod source;
+mod past;
 pub(super) mod undo;
+mod writer;

@@ -1,34 +1,21 @@
-//! The `undo` command: reads the keys from a backup, shows the difference, asks, and writes.
+//! The `undo` command: reads the earlier keys, shows the difference, asks, and writes.
 
 use std::{
-    env,
-    fmt::Display,
     fs::File,
-    io::{self, BufRead as _, BufReader, ErrorKind, Write as _},
+    io::{self, BufRead as _, BufReader, Write as _},
 };
 
-use model::Number;
 use planner::{
-    backup::RestoreConfig,
-    timestamp::rfc3339,
-    undo::{Destination, Difference, Prefix, Verdict},
+    undo::{Destination, Difference, Refusal, Verdict},
     units::count,
 };
-use runtime::{diagnostics::chain, progress::Progress};
-use store::database::{Database, Selection};
+use runtime::diagnostics::chain;
 
 use super::{
-    cluster::{Cluster, Written},
-    source::Source,
+    past::{Past, Reader},
+    writer::{Writer, Written},
 };
-use crate::{
-    command::{
-        CommandResult, Output,
-        arguments::UndoArguments,
-        backups::read::{self, Failure},
-    },
-    restore::{self, Backup},
-};
+use crate::command::{CommandResult, Failure, Output, arguments::UndoArguments, cluster::Cluster};
 
 /// What the operator is shown.
 struct Proposal {
@@ -36,22 +23,23 @@ struct Proposal {
     difference: Difference,
     /// Which keys these are, such as "below /routes/, as of revision 7".
     subject: String,
+    /// Why only a dry run is allowed.
+    refusal: Option<Refusal>,
 }
 
-pub(in crate::command) fn run(arguments: &UndoArguments) -> CommandResult {
-    let source = Source::read(&arguments.subject.cluster, &arguments.source)?;
-    let cluster = Cluster::new(&source, &arguments.login)?;
-    tokio::runtime::Runtime::new()?.block_on(Box::pin(async {
-        let result = undo(arguments, &source, &cluster).await;
-        cluster.close().await;
-        result
-    }))
+pub(in crate::command) async fn run(arguments: &UndoArguments) -> CommandResult {
+    let (name, prefix) = arguments.subject.with_prefix()?;
+    let cluster = &Cluster::find(&arguments.source.sources(), &arguments.login, name).await?;
+    let writer = &Writer::new(cluster, &arguments.login)?;
+    let result = Box::pin(undo(&Reader { arguments, prefix: &prefix, cluster, writer })).await;
+    cluster.access.pool.close().await;
+    result
 }
 
-async fn undo(arguments: &UndoArguments, source: &Source, cluster: &Cluster<'_>) -> CommandResult {
-    let proposal = Box::pin(propose(arguments, source, cluster)).await;
-    let Proposal { destination, difference, subject } =
-        proposal.map_err(|error| stopped(&error, &Written::default()))?;
+async fn undo(reader: &Reader<'_>) -> CommandResult {
+    let Reader { arguments, writer, .. } = reader;
+    let Proposal { destination, difference, subject, refusal } =
+        Box::pin(propose(reader)).await.map_err(|error| stopped(&error, &Written::default()))?;
     let puts = difference.puts().len();
     // Scripts must notice a key that cannot be brought back.
     let exit_code = u8::from(!difference.with(Verdict::TooLarge).is_empty());
@@ -60,7 +48,13 @@ async fn undo(arguments: &UndoArguments, source: &Source, cluster: &Cluster<'_>)
     }
     let keys = count(puts, "key");
     if arguments.dry_run {
-        return Ok(Output { text: format!("Without --dry-run, undo writes {keys}.\n"), exit_code });
+        let text = match refusal {
+            Some(refusal) => {
+                format!("Without --dry-run, undo refuses to write {keys}: {refusal}.\n")
+            }
+            None => format!("Without --dry-run, undo writes {keys}.\n"),
+        };
+        return Ok(Output { text, exit_code });
     }
     show("Keys are written in batches, and a client's write from now on always wins.\n")?;
     let reads_state = arguments.source.states.iter().any(|path| path == "-");
@@ -68,7 +62,7 @@ async fn undo(arguments: &UndoArguments, source: &Source, cluster: &Cluster<'_>)
         return Ok(Output { text: "Nothing was written.\n".to_owned(), exit_code: 1 });
     }
     let mut written = Written::default();
-    let writing = Box::pin(cluster.write(&destination, &difference, &subject, &mut written));
+    let writing = Box::pin(writer.write(&destination, &difference, &subject, &mut written));
     let result = tokio::select! {
         result = writing => result,
         Ok(()) = tokio::signal::ctrl_c() => Err("interrupted".into()),
@@ -78,117 +72,43 @@ async fn undo(arguments: &UndoArguments, source: &Source, cluster: &Cluster<'_>)
 }
 
 /// Prints the difference, unless the backup or the cluster is refused.
-async fn propose(
-    arguments: &UndoArguments,
-    source: &Source,
-    cluster: &Cluster<'_>,
-) -> Result<Proposal, Failure> {
-    let prefix = &arguments.subject.key_prefix;
-    if !arguments.allow_managed_keys {
+async fn propose(reader: &Reader<'_>) -> Result<Proposal, Failure> {
+    let Reader { arguments, prefix, cluster, writer } = reader;
+    let refuses_managed = !arguments.allow_managed_keys && !arguments.dry_run;
+    if refuses_managed {
         prefix.check_name()?;
     }
-    let backup = Box::pin(find(arguments, source)).await?;
-    // A failed login or an alarm must not wait for the download.
-    cluster.destination().await?;
-    let Selection { revision, mut keys } = Box::pin(select(&backup, prefix)).await?;
-    if !arguments.allow_managed_keys {
-        prefix.check_keys(&keys)?;
-    }
-    keys.retain(|key, _| prefix.covers(key));
-    let subject = format!("below {prefix}, as of revision {revision}");
-    if keys.is_empty() {
-        let choice = if backup.replay.written_by_s.is_some() {
-            "take a revision from `terraform-provider-etcd history`: a time selects the last \
-             delta before it"
-        } else {
-            "choose a snapshot from when the keys existed: `terraform-provider-etcd backups` \
-             lists them"
-        };
-        let origin = origin(&backup);
-        let cause = format!("there was no key {subject} ({origin})");
-        return Err(format!("{cause}. Check the prefix, and {choice}").into());
-    }
+    let (past, destination) = Box::pin(reader.read()).await?;
+    let Past { keys, subject, origin, managed, deleted_later, unchecked } = past;
+    let refusal = match managed.filter(|_| !arguments.allow_managed_keys) {
+        Some(refusal) if refuses_managed => return Err(refusal.into()),
+        refusal => refusal,
+    };
+    let destination = match destination {
+        Some(destination) => destination,
+        None => writer.destination().await?,
+    };
     let keys = Vec::from_iter(keys);
-    let destination = cluster.destination().await?;
-    let current = cluster.read(&destination, &keys).await?;
-    let difference =
+    let current = writer.read(&destination, &keys).await?;
+    let mut difference =
         Difference::of(keys.into_iter().zip(current), arguments.overwrite, destination.limits);
+    difference.skip(&deleted_later);
     show(&format!(
-        "Cluster {}, keys {subject} ({}):\n{}",
-        source.desired.name,
-        origin(&backup),
+        "Cluster {}, keys {subject} ({origin}):\n{}",
+        cluster.desired.name,
         presentation::undo::difference(&difference, arguments.dry_run)
     ))?;
     destination.check_quota(&difference)?;
     for node in &destination.unchecked {
         show(&format!("Node {node} does not respond, so its room below the quota is unknown.\n"))?;
     }
-    Ok(Proposal { destination, difference, subject })
-}
-
-async fn find(arguments: &UndoArguments, source: &Source) -> Result<Backup, Failure> {
-    let from = arguments.from.as_deref().unwrap_or("latest");
-    let block = RestoreConfig {
-        from: from.into(),
-        to_time: arguments.to_time.clone().into(),
-        to_revision: arguments.to_revision.map(Number::from).into(),
-        ..source.block.clone()
-    };
-    read::check(&block)?;
-    let backup = restore::find(&block, source.subject(), from).await;
-    let backup = backup.map_err(|error| source.explain(&error))?;
-    if !backup.is_of_lineage {
-        return Err(format!(
-            "the bucket does not show that {} leads to this cluster. It is from another cluster, \
-             or was superseded, or the credentials cannot list its folder. To read it anyway, use \
-             `terraform-provider-etcd recover`",
-            backup.name
-        )
-        .into());
+    for revisions in unchecked {
+        show(&format!(
+            "The changes of {revisions} are unknown. If a key was recreated and deleted again \
+             there, it returns too.\n"
+        ))?;
     }
-    Ok(backup)
-}
-
-/// When the cluster had the backup's data.
-fn origin(backup: &Backup) -> String {
-    match (backup.replay.written_by_s, &backup.manifest) {
-        (Some(by_s), _) => format!("written by {}", rfc3339(by_s.saturating_mul(1000))),
-        (None, Some(manifest)) => format!("the snapshot of {}", rfc3339(manifest.taken_ms)),
-        (None, None) => backup.name.clone(),
-    }
-}
-
-/// Reads the keys that a prefix needs from the snapshot and its deltas.
-async fn select(backup: &Backup, prefix: &Prefix) -> Result<Selection, Failure> {
-    // The file never has a name, so not even a killed process leaves the plaintext behind.
-    let unwritable = |error: &dyn Display| {
-        let directory = env::temp_dir();
-        format!("writing the snapshot to {} failed: {error}. Set TMPDIR", directory.display())
-    };
-    let file = tempfile::tempfile().map_err(|error| unwritable(&error))?;
-    let file = read::download(backup, file).await.map_err(|error| {
-        match error.downcast_ref().map(io::Error::kind) {
-            Some(ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => unwritable(&error).into(),
-            _ => error,
-        }
-    })?;
-    let prefix = prefix.clone();
-    let target = backup.replay.written_by_s.map(|_| backup.replay.revision);
-    read::with_deltas(&backup.replay.deltas, move |deltas| {
-        let is_needed = |key: &[u8]| prefix.needs(key);
-        let database = Database::new(file)?;
-        let progress = Progress::bytes("searching the snapshot");
-        let report = |done| progress.at(done, Some(database.size_bytes()));
-        let mut selection = Selection::of_snapshot(&database, is_needed, report)?;
-        drop(progress);
-        if let Some(target) = target {
-            let progress = Progress::revisions("searching the deltas");
-            let report = |at: i64| progress.at(at.unsigned_abs(), Some(target.unsigned_abs()));
-            selection.advance(&database, deltas, target, is_needed, report)?;
-        }
-        Ok(selection)
-    })
-    .await
+    Ok(Proposal { destination, difference, subject, refusal })
 }
 
 fn show(text: &str) -> io::Result<()> {

@@ -7,6 +7,7 @@ mod cluster_handle;
 mod host_keys;
 mod preview;
 mod resource;
+mod stored_login;
 
 pub(crate) use runtime::ssh::{Logins, Settings};
 
@@ -14,4 +15,5 @@ pub(crate) use self::{
     cluster_handle::member_nodes,
     host_keys::{apply_stored as apply_stored_host_keys, enforce_all as enforce_pinned_host_keys},
     resource::{Role, WithSsh},
+    stored_login::StoredLogin,
 };

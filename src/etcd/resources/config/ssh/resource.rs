@@ -1,8 +1,8 @@
 //! The SSH concerns that all resources on hosts share: waiting for new machines, pinned host keys,
 //! and the settings that dependents inherit from their cluster.
 //!
-//! The wrapper owns `host_keys` and `cluster.ssh`. The wrapped resource never sees them, so they do
-//! not reach its planner or the records on its hosts.
+//! The wrapper owns `host_keys`, `cluster.ssh` and the recorded login. The wrapped resource never
+//! sees them, so they do not reach its planner or the records on its hosts.
 
 use std::{
     collections::BTreeMap,
@@ -11,18 +11,28 @@ use std::{
 
 use futures::future::{BoxFuture, join_all};
 use model::{Attr, Diagnostics, Map, Model as _, Schema, Value, field::Field as _};
-use planner::config::{
-    issuer_handle::{IssuerHandle, IssuerNode},
-    node::NodeConfig,
-    nodes::Nodes,
-    timeouts::Operation,
+use planner::{
+    config::{
+        issuer_handle::{IssuerHandle, IssuerNode},
+        node::NodeConfig,
+        nodes::Nodes,
+        timeouts::Operation,
+    },
+    lifecycle::machine_change::MachineChange,
 };
-use planner::lifecycle::machine_change::MachineChange;
 use runtime::setup::ready;
 use tf_plugin::provider::{Change, Current, Identity, Import, Outcome, Plan, Resource};
 
-use super::{Logins, access::Access, boot, cluster_handle, host_keys, preview};
-use crate::context::{Context, Shared};
+use super::{
+    Logins,
+    access::Access,
+    boot, cluster_handle, host_keys, preview,
+    stored_login::{self, StoredLogin},
+};
+use crate::{
+    clock::now_ms,
+    context::{Context, Shared},
+};
 
 /// How a resource exchanges SSH settings with others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,7 +97,14 @@ impl WithSsh {
         }
     }
 
-    async fn apply(&self, change: Change) -> Outcome {
+    /// The login of this run, as the bytes to append to private state.
+    fn own_login(&self) -> Option<Vec<u8>> {
+        let context = self.context().filter(|context| !context.logins.is_read_only())?;
+        Some(StoredLogin { at_ms: now_ms(), record: context.logins.record().clone() }.encode())
+    }
+
+    async fn apply(&self, mut change: Change) -> Outcome {
+        let previous_login = stored_login::take(&mut change.private);
         let [prior, planned, config] =
             [&change.prior, &change.planned, &change.config].map(Access::of);
         let is_creation = change.prior.is_null();
@@ -138,6 +155,9 @@ impl WithSsh {
             }
             self.restore_ssh_attributes(state, source, pins);
         });
+        // The login may be what has failed.
+        let login = self.own_login().filter(|_| !has_failed || previous_login.is_empty());
+        outcome.private.extend(login.unwrap_or(previous_login));
         diagnostics.extend(outcome.diagnostics);
         Outcome { diagnostics, ..outcome }
     }
@@ -184,8 +204,9 @@ impl Resource for WithSsh {
         Box::pin(self.inner.upgrade(version, raw))
     }
 
-    fn read(&self, current: Current) -> BoxFuture<'_, Outcome> {
+    fn read(&self, mut current: Current) -> BoxFuture<'_, Outcome> {
         Box::pin(async move {
+            let login = stored_login::take(&mut current.private);
             let stored = current.state.clone();
             if let Some(context) = self.context() {
                 context.has_refreshed.store(true, Ordering::Relaxed);
@@ -202,12 +223,14 @@ impl Resource for WithSsh {
                 }),
                 None => outcome.state = stored,
             }
+            outcome.private.extend(login);
             outcome
         })
     }
 
     fn plan(&self, mut change: Change) -> BoxFuture<'_, Plan> {
         Box::pin(async move {
+            let login = stored_login::take(&mut change.private);
             let context = self.context();
             let logins = context.as_ref().map(|context| &context.logins);
             let configured = Access::of(&change.config).nodes;
@@ -238,6 +261,7 @@ impl Resource for WithSsh {
                 });
             }
             let mut plan = self.inner.plan(inner).await;
+            plan.private.extend(login);
             Access::edit(&mut plan.planned, |planned| {
                 if is_cluster && !proposed.issuer.is_wholly_known() {
                     planned.issuer = proposed.issuer.clone();
@@ -272,8 +296,14 @@ impl Resource for WithSsh {
         })
     }
 
-    fn plan_delete(&self, current: Current) -> BoxFuture<'_, (Vec<u8>, Diagnostics)> {
-        Box::pin(self.inner.plan_delete(self.enforce_pins_and_strip(current)))
+    fn plan_delete(&self, mut current: Current) -> BoxFuture<'_, (Vec<u8>, Diagnostics)> {
+        Box::pin(async move {
+            let login = stored_login::take(&mut current.private);
+            let (mut private, diagnostics) =
+                self.inner.plan_delete(self.enforce_pins_and_strip(current)).await;
+            private.extend(login);
+            (private, diagnostics)
+        })
     }
 
     fn create(&self, change: Change) -> BoxFuture<'_, Outcome> {
@@ -288,6 +318,7 @@ impl Resource for WithSsh {
         Box::pin(async move {
             let stored = current.state.clone();
             let mut current = self.enforce_pins_and_strip(current);
+            let login = stored_login::take(&mut current.private);
             if self.role == Role::Dependent {
                 // A revocation connects to the members, with their own settings.
                 Access::edit(&mut current.state, |state| {
@@ -297,13 +328,19 @@ impl Resource for WithSsh {
             let mut outcome = self.inner.delete(current).await;
             if !outcome.state.is_null() {
                 outcome.state = stored;
+                outcome.private.extend(login);
             }
             outcome
         })
     }
 
     fn import(&self, desired: Import) -> BoxFuture<'_, Outcome> {
-        Box::pin(self.inner.import(desired))
+        Box::pin(async move {
+            let mut outcome = self.inner.import(desired).await;
+            // The apply of an import may change nothing, and then has no other call.
+            outcome.private.extend(self.own_login().unwrap_or_default());
+            outcome
+        })
     }
 }
 

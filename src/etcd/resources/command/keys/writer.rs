@@ -7,7 +7,6 @@ use host::{
     rpc,
 };
 use planner::{
-    config::node::NodeConfig,
     key::Stored,
     lifecycle::on_hosts::OnHostsExt as _,
     observation::observed::Observed,
@@ -16,25 +15,23 @@ use planner::{
 };
 use runtime::{hosts::Hosts, progress::Progress, session::Session};
 
-use super::source::Source;
 use crate::{
     command::{
+        Failure,
         arguments::LoginArguments,
-        backups::read::Failure,
-        login::{host_access, ssh_settings},
+        cluster::Cluster,
+        login::{for_command, logins_for},
     },
-    config::ssh::Logins,
     etcd_cluster::member_query,
-    etcd_status::{Depth, HostAccess, Scope, Survey},
+    etcd_status::{Depth, Scope, Survey},
     remote::session::{Locked, lock},
 };
 
 /// Why a response is refused whose entries do not match those of its request.
 const INCOMPLETE: &str = "the helper's response is incomplete";
 
-pub(super) struct Cluster<'a> {
-    source: &'a Source,
-    access: HostAccess,
+pub(super) struct Writer<'a> {
+    cluster: &'a Cluster,
     hosts: Hosts<Box<Session>>,
 }
 
@@ -48,31 +45,32 @@ pub(super) struct Written<'a> {
     pub(super) is_uncertain: bool,
 }
 
-impl<'a> Cluster<'a> {
+impl<'a> Writer<'a> {
     /// Connects to nothing yet.
-    pub(super) fn new(source: &'a Source, login: &LoginArguments) -> Result<Self, Failure> {
-        let access = host_access(login)?;
-        let logins = Logins::of_command(ssh_settings(login)?);
-        let session = Session::of_command("undo", logins, access.pool.clone());
-        let nodes = source.resource.nodes.iter().map(|(key, node)| {
-            let user = login.user.clone().or_else(|| node.user.clone());
-            (key.clone(), NodeConfig { user, ssh_profile: None, ..node.clone() })
-        });
-        let hosts = Hosts::known(&Arc::new(Box::new(session)), &nodes.collect());
+    pub(super) fn new(cluster: &'a Cluster, login: &LoginArguments) -> Result<Self, Failure> {
+        let nodes = &cluster.resource.nodes;
+        let host = nodes.values().next().map_or("", |node| &node.host);
+        let logins = logins_for(login, &cluster.scope, host)?;
+        let nodes = nodes
+            .iter()
+            .map(|(key, node)| (key.clone(), for_command(node, login.user.as_ref(), &logins)));
+        let nodes = nodes.collect();
+        let session = Session::of_command("undo", logins, cluster.access.pool.clone());
+        let hosts = Hosts::known(&Arc::new(Box::new(session)), &nodes);
         let mut hosts = hosts.map_err(|diagnostics| {
             diagnostics.0.iter().map(model::Diagnostic::detail).collect::<Vec<_>>().join(" ")
         })?;
-        hosts.set_patience(access.patience, |_| true);
+        hosts.set_patience(cluster.access.patience, |_| true);
         if hosts.keys().any(|key| hosts.target(key).profile.is_read_only) {
             return Err("the read-only login cannot read or write keys. Use the full login".into());
         }
-        Ok(Self { source, access, hosts })
+        Ok(Self { cluster, hosts })
     }
 
     async fn observe(&self) -> Result<(Destination, Observed), Failure> {
-        let Source { resource, desired, .. } = self.source;
+        let Cluster { resource, desired, access, .. } = self.cluster;
         let scope = Scope { resources: vec![resource.clone()], ..Scope::default() };
-        let survey = Box::pin(Survey::run(&self.access, &scope, Depth::Status)).await;
+        let survey = Box::pin(Survey::run(access, &scope, Depth::Status)).await;
         let (_, observed) = &survey.resources()[0];
         Ok((Destination::of(desired, resource.generation, observed)?, observed.clone()))
     }
@@ -89,8 +87,8 @@ impl<'a> Cluster<'a> {
     ) -> KeysRequest {
         let batch = |items: &&[T]| KeyBatch { entries: items.iter().map(&entry).collect() };
         KeysRequest {
-            owner: self.source.desired.owner(),
-            etcd: Some(member_query(&self.source.desired, &destination.node)),
+            owner: self.cluster.desired.owner(),
+            etcd: Some(member_query(&self.cluster.desired, &destination.node)),
             cluster_id: destination.cluster_id,
             quota_bytes: destination.quota_bytes,
             batches: call.iter().map(batch).collect(),
@@ -132,8 +130,10 @@ impl<'a> Cluster<'a> {
         written: &mut Written<'d>,
     ) -> Result<(), Failure> {
         let (_, observed) = self.observe().await?;
-        let locked = lock(&self.hosts, &self.source.desired.owner(), &observed.hosts).await;
+        let locked = lock(&self.hosts, &self.cluster.desired.owner(), &observed.hosts).await;
         let locked = locked.map_err(|error| error.line())?;
+        // The first renewal of the lock adds this to the audit log, before any key is written.
+        locked.log(format!("started: undo of {} {subject}", count(difference.puts().len(), "key")));
         let result = Box::pin(self.write_locked(&locked, shown, difference, written)).await;
         if written.count > 0 {
             locked.log(format!("done: undo of {} {subject}", count(written.count, "key")));
@@ -184,9 +184,5 @@ impl<'a> Cluster<'a> {
             progress.at((written.count + written.overtaken.len()) as u64, Some(puts.len() as u64));
         }
         Ok(())
-    }
-
-    pub(super) async fn close(&self) {
-        self.access.pool.close().await;
     }
 }
