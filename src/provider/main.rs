@@ -6,8 +6,10 @@ use std::process::ExitCode;
 const ADDRESS: &str = "registry.opentofu.org/etcd-fleet/etcd";
 
 fn main() -> ExitCode {
-    let words: Vec<String> = std::env::args().skip(1).collect();
-    let words: Vec<&str> = words.iter().map(String::as_str).collect();
+    let arguments: Vec<_> = std::env::args_os().skip(1).collect();
+    let Some(words) = arguments.iter().map(|word| word.to_str()).collect::<Option<Vec<_>>>() else {
+        return provider::command::refuse_encoding();
+    };
     let serves = match words[..] {
         [] => tf_plugin::is_started_by_core(),
         [word] => matches!(word, "-debug" | "--debug"),

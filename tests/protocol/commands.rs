@@ -114,6 +114,16 @@ async fn released_spellings_keep_their_exit_codes() -> Outcome {
 }
 
 #[tokio::test]
+async fn an_argument_that_is_not_text_is_refused() -> Outcome {
+    let home = tempfile::tempdir()?;
+    let line = format!("{} history $'/odd/\\xff'", program()?.display());
+    let (code, [_, errors]) = run(Path::new("/bin/bash"), &["-c", &line], home.path()).await?;
+    assert_eq!(code, Some(64), "{errors}");
+    assert!(errors.contains("is not UTF-8"), "{errors}");
+    Ok(())
+}
+
+#[tokio::test]
 async fn completion_scripts_complete_commands_flags_and_clusters() -> Outcome {
     let home = tempfile::tempdir()?;
     for shell in ["bash", "zsh", "fish"] {

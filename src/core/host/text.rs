@@ -79,7 +79,7 @@ const LINE_SEPARATOR: &str = " / ";
 
 /// The lines of a text from a host, whose line breaks were replaced when it was received.
 pub fn lines(text: &str) -> Vec<&str> {
-    text.split(LINE_SEPARATOR).collect()
+    text.split(LINE_SEPARATOR).filter(|line| !line.is_empty()).collect()
 }
 
 /// Formats a log excerpt from a host with each entry on its own indented line, starting with a line
@@ -126,6 +126,12 @@ fn redact(line: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_empty_text_has_no_lines() {
+        assert_eq!(lines(""), [""; 0]);
+        assert_eq!(lines("a / b"), ["a", "b"]);
+    }
 
     #[test]
     fn log_entries_are_indented_on_their_own_lines() {

@@ -89,7 +89,8 @@ impl Bucket {
     }
 
     /// Like [`Self::search`], but lists only the deltas between the snapshots around a revision.
-    /// It overlooks a second history with that revision at another time, so no restore uses it.
+    /// It can overlook a second history with that revision if the members have changed since a
+    /// rollback, so no restore uses it.
     pub async fn search_by_manifests(
         &self,
         prefix: &str,

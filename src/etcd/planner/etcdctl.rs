@@ -35,6 +35,8 @@ pub enum Refusal {
 /// What etcdctl may read from its standard input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Input {
+    /// It stays unread, for a shell loop that reads it.
+    Nothing,
     Data,
     /// It prompts for one, which a terminal must not show.
     Password,
@@ -79,7 +81,12 @@ pub fn check(arguments: &[String]) -> Result<Input, Refusal> {
         {
             Ok(Input::Password)
         }
-        _ => Ok(if logs_in { Input::Password } else { Input::Data }),
+        _ if logs_in => Ok(Input::Password),
+        [first] | [first, _] if "put".starts_with(first) => Ok(Input::Data),
+        [first, ..] if ["txn", "watch", "lock"].iter().any(|one| one.starts_with(first)) => {
+            Ok(Input::Data)
+        }
+        _ => Ok(Input::Nothing),
     }
 }
 
@@ -114,6 +121,9 @@ mod tests {
     #[test]
     fn passes_on_keys_and_values_that_look_like_those() {
         for line in ["put snapshot save", "put -- --password app:x", "snapshot status x"] {
+            assert_eq!(check_line(line), Ok(Input::Nothing), "{line}");
+        }
+        for line in ["put --lease 7 a", "put --prev-kv a", "txn"] {
             assert_eq!(check_line(line), Ok(Input::Data), "{line}");
         }
         for line in ["get --user app a:b", "user add app --endpoints https://10.0.1.11:2379"] {

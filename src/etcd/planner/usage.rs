@@ -105,18 +105,18 @@ impl Usage {
             let row = self.prefixes.iter().max_by_key(|row| bytes(&row.counts));
             let row =
                 row.filter(|row| exceeds(bytes(&row.counts), ADVICE_PERCENT, bytes(&self.total)));
-            row.map_or_default(|row| format!(", above all of {}", row.prefix))
+            row.map_or_default(|row| format!(", and its largest part is in {}", row.prefix))
         };
         let mut advice = Vec::new();
         if matters(self.total.history_bytes) {
             let compaction = if has_compaction_timer {
-                "A timer compacts it before it fills the quota."
+                "A timer compacts it once 70% of the quota is in use."
             } else {
                 "No timer compacts it, so it can fill the quota."
             };
             advice.push(format!(
-                "The history takes much of the database{}. {compaction} To keep less, write \
-                 those keys less often, or lower auto_compaction_retention.",
+                "The history takes much of the database{}. {compaction} To keep less, rewrite \
+                 keys less often, or lower auto_compaction_retention.",
                 largest(|counts| counts.history_bytes)
             ));
         }
@@ -155,8 +155,9 @@ fn rows(scan: &Scan) -> Vec<Row> {
                 exceeds(part.counts.bytes(), percent, whole.bytes())
                     || exceeds(part.counts.old_revisions, percent, whole.old_revisions)
             };
-            has_share(FOLDER_PERCENT, &scan.selected)
-                && (is_folder || has_share(KEY_PERCENT, &group.counts))
+            part.counts == group.counts
+                || (has_share(FOLDER_PERCENT, &scan.selected)
+                    && (is_folder || has_share(KEY_PERCENT, &group.counts)))
         };
         let is_part =
             |part: &&Group| group.prefix.ends_with(b"/") && part.prefix.starts_with(&group.prefix);
@@ -221,6 +222,6 @@ mod tests {
         );
         assert_eq!((usage.overhead_bytes, usage.free_bytes), (40 << 20, 100 << 20));
         let [advice] = &usage.advice[..] else { panic!("{:?}", usage.advice) };
-        assert!(advice.contains("above all of /registry/events/."), "{advice}");
+        assert!(advice.contains("largest part is in /registry/events/."), "{advice}");
     }
 }

@@ -106,8 +106,8 @@ pub fn text(history: &History, request: &Request<'_>, now: Timestamp) -> String 
         );
     }
     if has("put") {
-        text += "To revert a put, run undo with its key as the prefix, --overwrite, and \
-                 --to-revision one below its revision.\n";
+        text += "To revert puts, pass --overwrite, and --to-revision one below the first. That \
+                 applies to every key below the prefix, so check it with --dry-run.\n";
     }
     text
 }
@@ -130,13 +130,13 @@ fn sources(history: &History, now: Timestamp) -> String {
         };
         let _ = writeln!(
             text,
-            "etcd has the changes {start}, up to revision {revision}, without their times."
+            "etcd has the changes {start}, up to revision {revision}, without times, so \
+             --since does not apply to them."
         );
         if let Some(omitted) = omitted {
             let _ = writeln!(
                 text,
-                "Its changes up to revision {omitted} are not listed: pass --deletions, a longer \
-                 prefix or a higher --limit."
+                "Its changes up to revision {omitted} are not listed (see --limit)."
             );
         }
     }
@@ -172,8 +172,8 @@ pub fn json(history: &History, request: &Request<'_>) -> Value {
     });
     json!({
         "prefix": request.prefix.to_string(),
-        "since": time(*period.seconds.start()),
-        "until": time(*period.seconds.end()),
+        "since": span.is_some().then(|| time(*period.seconds.start())),
+        "until": span.is_some().then(|| time(*period.seconds.end())),
         "changes": changes.iter().map(change).collect::<Vec<_>>(),
         "gaps": gaps.iter().map(gap).collect::<Vec<_>>(),
         "deltas_start": span.as_ref().and_then(|span| span.late_start).map(point),
@@ -221,7 +221,7 @@ mod tests {
     fn groups_a_transaction_shows_a_gap_in_its_place_and_guesses_no_revision() {
         let prefix = &"/r/".parse().expect("a prefix");
         let request = Request { cluster: "k8s", prefix, shows_values: false };
-        expect![[r#"
+        expect![[r"
             REVISION  WRITTEN BY            CHANGE  KEYS
             7         1970-01-01T00:01:00Z  put     /r/\x1b[2J
             8         1970-01-01T00:01:00Z  delete  2 keys, /r/1 to /r/2
@@ -230,11 +230,11 @@ mod tests {
             21        -                     delete  /r/4
 
             The deltas were read from 1970-01-01T00:00:00Z on. They reach revision 20 (1970-01-01T00:05:00Z), 1 min ago.
-            etcd has the changes after revision 20, up to revision 22, without their times.
+            etcd has the changes after revision 20, up to revision 22, without times, so --since does not apply to them.
             To revert a deletion, pass its revision, or FIRST-LAST for several:
               terraform-provider-etcd undo k8s /r/ --deleted REVISION
-            To revert a put, run undo with its key as the prefix, --overwrite, and --to-revision one below its revision.
-        "#]]
+            To revert puts, pass --overwrite, and --to-revision one below the first. That applies to every key below the prefix, so check it with --dry-run.
+        "]]
         .assert_eq(&text(&history(), &request, Timestamp(360_000)));
     }
 

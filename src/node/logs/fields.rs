@@ -50,7 +50,10 @@ pub(super) fn known_parts(program: &str, line: &str) -> Option<(Option<&'static 
         ("etcd-node", _) => Some((None, line.to_owned())),
         ("step-ca", Some(fields)) => Some(select(&fields, &CA_FIELDS)),
         ("step-ca", None) if line.starts_with("time=") => Some(select(&logfmt(line)?, &CA_FIELDS)),
-        ("step-ca", None) => Some((None, without_quotation(line))),
+        // Go's standard log, and the error with which it exits.
+        ("step-ca", None) if line.starts_with(char::is_numeric) || line.starts_with("error") => {
+            Some((None, without_quotation(line)))
+        }
         (_, Some(fields)) => Some(select(&fields, &ETCD_FIELDS)),
         // These are the Go runtime's own messages.
         _ if line.starts_with("fatal error: ") => Some((Some("fatal"), line.to_owned())),
@@ -122,7 +125,8 @@ mod tests {
                 r#"time="now" level=warning method=POST ott=s3cret error="no \"s3cret\" here""#,
                 Some((Some("warn"), r#"method=POST error=no "…" here"#)),
             ),
-            ("step-ca", "Serving HTTPS on :9000", Some((None, "Serving HTTPS on :9000"))),
+            ("step-ca", "2026/12/21 Serving HTTPS", Some((None, "2026/12/21 Serving HTTPS"))),
+            ("step-ca", "main.sign(s3cret)", None),
         ];
         for (program, line, expected) in cases {
             let found = known_parts(program, line);

@@ -73,6 +73,8 @@ fn usage_etcdctl_and_logs_work_with_a_dead_host() -> Outcome {
     assert_eq!(value, r"\x61\x00\x62\x0a");
     assert_eq!(output(&site, "etcdctl demo -- get /odd/ --prefix --print-value-only")?, "a\0b\n\n");
     assert!(output(&site, "etcdctl -- get --help")?.contains("--print-value-only"));
+    let in_loop = format!("seq 2 | while read -r key; do {CLI} etcdctl -- del $key; done");
+    assert_eq!(site.shell(&in_loop)?.text.matches('0').count(), 2);
     let failed = site.shell(&format!("{CLI} etcdctl -- get a b c --prefix"))?;
     assert_eq!(failed.code, 128, "{failed}");
     for refused in ["--user root:planted get a", "snapshot save /root/plain.db"] {

@@ -91,6 +91,12 @@ impl Live {
         Ok(Self { file, database, compacted, revision })
     }
 
+    /// The same file as of its newest commit, unless it has been compacted since.
+    pub(super) fn reopen(&self) -> Result<Self, LiveError> {
+        let newest = Self::new(self.file.try_clone()?)?;
+        if newest.compacted == self.compacted { Ok(newest) } else { Err(LiveError::Changed) }
+    }
+
     /// Visits the records, newest first. After an error, what was visited must be discarded.
     pub(super) fn visit(
         &self,
@@ -121,9 +127,7 @@ impl Live {
             }
             flow
         });
-        if compacted_revision(&Database::new(self.file.try_clone()?)?)? != self.compacted {
-            return Err(LiveError::Changed);
-        }
+        self.reopen()?;
         walked?;
         outcome.unwrap_or(if expected > self.compacted { Err(LiveError::Changed) } else { Ok(()) })
     }

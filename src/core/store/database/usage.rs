@@ -57,7 +57,8 @@ impl Live {
         let mut tally = Tally::default();
         for part in 0..parts {
             let mut seen = HashSet::new();
-            self.visit(|record| {
+            // The member has reused the last pages since the previous part.
+            self.reopen()?.visit(|record| {
                 let hash = hasher.hash_one(&record.key);
                 if hash % parts == part {
                     let is_newest = if self.is_oldest(&record) {

@@ -11,10 +11,11 @@
 //! | `/c` | deleted at 20, put at 30, deleted at 31 | stays deleted |
 //!
 //! An unknown change in the range could be a newer value or another deletion, so it is refused.
+//! Unknown changes after the range could be those of `/c`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt,
+    fmt, mem,
     ops::RangeInclusive,
     str::FromStr,
 };
@@ -37,6 +38,7 @@ impl FromStr for Revisions {
         match (first.parse(), last.parse()) {
             // An empty database has revision 1.
             (Ok(first @ 2..), Ok(last)) if first <= last => Ok(Self { first, last }),
+            (Ok(2..), Ok(_)) => Err("the range ends before it starts"),
             _ => Err("expected a revision from `history`, such as 88412, or a range, such as \
                       88412-88471"),
         }
@@ -64,6 +66,8 @@ pub struct Deletions {
     /// The keys as of `reached`, or of the end of the range.
     existing: BTreeMap<Vec<u8>, Stored>,
     reached: i64,
+    /// Whether a deleted key may have been put again by then.
+    may_be_recreated: bool,
     deleted: Deleted,
 }
 
@@ -81,11 +85,17 @@ pub struct Deleted {
 impl Deletions {
     /// `existing` has the keys as of the revision before the range.
     pub fn new(range: Revisions, existing: BTreeMap<Vec<u8>, Stored>) -> Self {
-        Self { range, existing, reached: range.first - 1, deleted: Deleted::default() }
+        Self {
+            range,
+            existing,
+            reached: range.first - 1,
+            may_be_recreated: false,
+            deleted: Deleted::default(),
+        }
     }
 
-    /// Applies the `changes` of these revisions, oldest first. Puts after the range may be left
-    /// out.
+    /// Applies the `changes` of these revisions, oldest first. Puts after the range need no
+    /// values, and may be left out if no gap follows.
     pub fn follow(
         &mut self,
         revisions: RangeInclusive<i64>,
@@ -96,12 +106,16 @@ impl Deletions {
             if gap.first <= self.range.last {
                 return Err(Refusal::Gap(gap));
             }
-            self.deleted.unchecked.push(gap);
+            // One revision cannot both recreate a key and delete it.
+            if mem::replace(&mut self.may_be_recreated, true) || gap.first < gap.last {
+                self.deleted.unchecked.push(gap);
+            }
         }
         for Change { revision, key, stored } in changes {
             if revision > self.range.last {
-                if stored.is_none() && self.deleted.keys.contains_key(&key) {
-                    self.deleted.deleted_later.insert(key);
+                if self.deleted.keys.contains_key(&key) {
+                    self.may_be_recreated = true;
+                    self.deleted.deleted_later.extend(stored.is_none().then_some(key));
                 }
             } else if revision > self.reached {
                 self.apply(revision, key, stored)?;
@@ -118,6 +132,7 @@ impl Deletions {
         stored: Option<Stored>,
     ) -> Result<(), Refusal> {
         if let Some(stored) = stored {
+            self.may_be_recreated |= self.deleted.keys.contains_key(&key);
             self.existing.insert(key, stored);
         } else {
             let last = self.existing.remove(&key).ok_or(Refusal::OtherHistory(revision))?;
@@ -175,6 +190,17 @@ mod tests {
         assert_eq!(early.finish().err(), Some(Refusal::FutureRevision { current: 21 }));
         let unknown = [change(20, "/unknown", None)];
         assert_eq!(deletions().follow(20..=22, unknown), Err(Refusal::OtherHistory(20)));
+    }
+
+    #[test]
+    fn one_unknown_revision_matters_only_after_a_key_has_returned() {
+        for (key, unchecked) in [("/other", 0), ("/c", 1)] {
+            let mut deletions = deletions();
+            let saved = [change(20, "/c", None), change(23, key, Some(""))];
+            deletions.follow(20..=23, saved).expect("no gap");
+            deletions.follow(25..=30, []).expect("a gap after the range");
+            assert_eq!(deletions.finish().expect("the whole range").1.unchecked.len(), unchecked);
+        }
     }
 
     #[test]

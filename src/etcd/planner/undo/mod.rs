@@ -42,6 +42,11 @@ pub enum Refusal {
          --to-revision or --from"
     )]
     Gap(Revisions),
+    #[error(
+        "the later changes of {0} are unknown, so one of these keys may have been recreated and \
+         deleted on purpose since. If none was, pass --allow-later-gaps"
+    )]
+    LaterGap(Revisions),
     #[error("the range ends after the cluster's current revision, which is {current}")]
     FutureRevision { current: i64 },
     #[error(

@@ -37,7 +37,7 @@ pub(super) enum Command {
     Usage(UsageArguments),
     /// Print the journals of a cluster's members, timers and CA, merged by time
     Logs(LogsArguments),
-    /// Run etcdctl on the host of a healthy member, with that member's client certificate
+    /// Run etcdctl on the host of a healthy member, as in `etcdctl k8s -- get /routes/1`
     Etcdctl(EtcdctlArguments),
     /// Take a backup of clusters now, with their backup schedules
     Backup(BackupArguments),
@@ -310,6 +310,9 @@ pub(super) struct UndoArguments {
     /// Write without asking
     #[arg(long)]
     pub(super) yes: bool,
+    /// With --deleted, write the keys even if some later changes are unknown
+    #[arg(long)]
+    pub(super) allow_later_gaps: bool,
     /// Allow keys of Kubernetes and Patroni
     #[arg(long)]
     pub(super) allow_managed_keys: bool,
@@ -349,8 +352,9 @@ impl PrefixArguments {
 
     /// Like [`Self::split`], for a command that needs the prefix.
     pub(super) fn with_prefix(&self) -> Result<(Option<&str>, Prefix), &'static str> {
-        let missing = "the prefix of the keys is missing, such as /routes/. If it could be a \
-                       cluster's name, pass the cluster before it";
+        let missing = "the operand KEY_PREFIX is missing, such as /routes/. A prefix that could \
+                       be a name needs the cluster before it, as in `k8s routes`. --prefix is a \
+                       setting of the bucket";
         let (name, prefix) = self.split()?;
         Ok((name, prefix.ok_or(missing)?))
     }

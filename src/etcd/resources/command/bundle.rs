@@ -47,8 +47,8 @@ impl<'a> Bundle<'a> {
             return Err(format!("{} exists already. Pass another name", path.display()).into());
         }
         let file = NamedTempFile::new_in(path.parent().unwrap_or(path));
-        let file =
-            file.map_err(|error| format!("{} cannot be written: {error}", path.display()))?;
+        let file = file
+            .map_err(|error| format!("{} cannot be written: {}", path.display(), error.kind()))?;
         Ok(Self { path, file, entries: Vec::new() })
     }
 

@@ -43,7 +43,7 @@ pub(super) async fn run(arguments: &EtcdctlArguments) -> CommandResult {
         arguments: arguments.arguments.iter().map(|text| text.clone().into_bytes()).collect(),
     };
     let _hidden = (input == Input::Password).then(HiddenInput::new).transpose()?;
-    let exit_code = match relay(&member, command).await {
+    let exit_code = match relay(&member, command, input).await {
         Ok(exit_code) => exit_code,
         Err(status) => {
             let error = member.node.error("RunEtcdctl", status).await;
@@ -83,12 +83,12 @@ impl Drop for HiddenInput {
 }
 
 /// Passes on the input and the output, and returns the exit code.
-async fn relay(member: &Member<'_>, command: EtcdctlCommand) -> Result<u8, Status> {
+async fn relay(member: &Member<'_>, command: EtcdctlCommand, input: Input) -> Result<u8, Status> {
     let (sender, requests) = mpsc::channel(4);
     let (failure, mut read_failure) = mpsc::channel(1);
     // A read from a terminal cannot be canceled, so nothing waits for this thread.
     thread::spawn(move || {
-        if let Err(error) = feed(&sender, command) {
+        if let Err(error) = feed(&sender, command, input) {
             let _ = failure.blocking_send(error);
             // The end of the stream would let etcdctl take a part of its input for all of it.
             std::mem::forget(sender);
@@ -120,10 +120,16 @@ async fn relay(member: &Member<'_>, command: EtcdctlCommand) -> Result<u8, Statu
 }
 
 /// Sends the command, and then standard input until either of them ends.
-fn feed(sender: &mpsc::Sender<RunEtcdctlRequest>, command: EtcdctlCommand) -> io::Result<()> {
+fn feed(
+    sender: &mpsc::Sender<RunEtcdctlRequest>,
+    command: EtcdctlCommand,
+    input: Input,
+) -> io::Result<()> {
     let mut part = RequestPart::Command(command);
     let mut chunk = vec![0; CHUNK_BYTES];
-    while sender.blocking_send(RunEtcdctlRequest { part: Some(part) }).is_ok() {
+    while sender.blocking_send(RunEtcdctlRequest { part: Some(part) }).is_ok()
+        && input != Input::Nothing
+    {
         match io::stdin().read(&mut chunk)? {
             0 => break,
             count => part = RequestPart::Input(chunk[..count].to_vec()),

@@ -41,6 +41,11 @@ pub(super) fn normalize(definition: &Command, arguments: &[&str]) -> Vec<String>
             normalized.push(argument.to_owned());
             continue;
         };
+        // No flag has one letter, so an error quotes it as it was typed.
+        if flag.len() == 1 {
+            normalized.push(argument.to_owned());
+            continue;
+        }
         let flag = flag.strip_prefix('-').unwrap_or(flag);
         let takes_value = command
             .get_arguments()

@@ -53,11 +53,17 @@ pub(super) fn access_through(
             } else {
                 "pass --user and --identity if your login differs from that of the last apply"
             },
+            has_record: !providers.is_empty(),
             omitted: providers.iter().flat_map(|(_, record)| record.omitted()).collect(),
         },
         pool,
         route: Box::new(move |node| {
-            let own = routes.iter().find(|(hosts, _)| hosts.contains(&node.host));
+            // States that share a host may have different profiles.
+            let own = routes.iter().filter(|(hosts, _)| hosts.contains(&node.host)).min_by_key(
+                |(_, logins)| {
+                    node.ssh_profile.as_ref().is_some_and(|name| !logins.has_profile(name))
+                },
+            );
             let logins = own.map_or(&newest, |(_, logins)| logins);
             logins.known_target(&for_command(node, user.as_ref(), logins))
         }),

@@ -162,8 +162,8 @@ pub(super) async fn read(
     logs.entries.drain(..omitted);
     if omitted > 0 || complete_from_us.is_some() {
         logs.notes.push(format!(
-            "The output is limited to the newest {}. For earlier ones, pass --until, --node or \
-             --limit to `logs`.",
+            "The output is limited to the newest {}. For earlier ones, see --until and --limit of \
+             `logs`.",
             count(logs.entries.len(), "line")
         ));
     }

@@ -95,6 +95,11 @@ pub fn run(arguments: &[&str], helpers: Helpers) -> ExitCode {
     }
 }
 
+/// Reports that an argument is not UTF-8.
+pub fn refuse_encoding() -> ExitCode {
+    fail("error: an argument is not UTF-8. In a key prefix, write a byte as \\xNN\n", EXIT_USAGE)
+}
+
 fn execute(command: Command) -> CommandResult {
     progress::show_bars();
     match command {

@@ -9,6 +9,8 @@ use runtime::{diagnostics::chain, ssh::Omitted};
 pub(crate) struct LoginHints {
     /// Where to correct the user or the key.
     pub(crate) fallback: &'static str,
+    /// Whether the settings are those that an apply has recorded.
+    pub(crate) has_record: bool,
     /// The settings of the apply's login that a command does not have.
     pub(crate) omitted: BTreeSet<Omitted>,
 }
@@ -18,7 +20,20 @@ impl LoginHints {
     /// it.
     pub(super) fn explain(&self, error: &host::Error, has_proxy_command: bool) -> String {
         let lacks = |setting| self.omitted.contains(&setting);
-        let hint = match error {
+        let mut cause = error;
+        while let host::Error::Bastion { source, .. } = cause {
+            cause = source;
+        }
+        let hint = match cause {
+            host::Error::Login { .. }
+                if self.has_record && matches!(error, host::Error::Bastion { .. }) =>
+            {
+                Some(format!(
+                    "{}. For another user on the jump host, pass --ssh-config with a file that has \
+                     ProxyJump",
+                    self.credential_hint()
+                ))
+            }
             host::Error::Login { .. } => Some(self.credential_hint().to_owned()),
             host::Error::Start { refusal: Refusal::ReadOnlyLogin, .. } => Some(error.hint()),
             host::Error::Start { refusal: Refusal::SudoPasswordNeeded, .. }
@@ -95,7 +110,7 @@ mod tests {
             was_disconnected: false,
             was_rejected: true,
         };
-        let mut hints = LoginHints { fallback: "pass --user", omitted: BTreeSet::new() };
+        let mut hints = LoginHints { fallback: "pass --user", ..LoginHints::default() };
         let text = hints.explain(&rejected, false);
         assert!(text.ends_with("tried: nothing. Hint: pass --user"), "{text}");
         hints.omitted.insert(Omitted::Passphrase);

@@ -182,8 +182,10 @@ fn a_deleted_prefix_returns_under_a_watch_and_nothing_else_changes() -> Outcome 
     let logs = site.hosts().iter().map(|host| host.root_text(&["sh", "-c", logs]));
     let logs = logs.collect::<Result<String, _>>()?;
     let position = |words: &str| logs.find(words).ok_or_else(|| format!("{words} is not logged"));
-    assert!(position("started: undo of 42 keys below /routes/")? < position("PutKeys")?);
-    position("done: undo of 41 keys below /routes/")?;
+    assert!(
+        position("started: undo of 42 keys below /routes/")?
+            < position("done: undo of 41 keys below /routes/")?
+    );
     assert!(!logs.contains("s3cret") && !logs.contains("AGE-SECRET-KEY"));
     site.expect_no_change()?;
     scene.site.down()
@@ -212,6 +214,8 @@ mod soak {
         child.kill()?;
         child.wait()?;
         drop(watch);
+        let audit = site.hosts()[0].root_text(&["cat", "/var/lib/etcd-node/log.jsonl"])?;
+        assert!(audit.contains("started: undo of 100000 keys below /many/"), "{audit}");
         let mut watch = keys.watch()?;
         let child = command(site, &line)?.stdout(Stdio::null()).stderr(Stdio::piped()).spawn()?;
         // The killed run may still write the 2,100 keys of its last call.

@@ -88,6 +88,13 @@ impl Catalogue {
         let is_latest = search.snapshot.is_none() && search.target == Some(RecoveryTarget::Latest);
         match self.find(search) {
             _ if !self.skips_deltas => true,
+            // The skipped deltas may have the same revision.
+            _ if search.snapshot.is_none()
+                && matches!(search.target, Some(RecoveryTarget::Revision(_)))
+                && self.chains.has_rollback() =>
+            {
+                false
+            }
             Ok(choice) if is_latest => {
                 let history = &choice.snapshot.cluster_id;
                 [self, &self.of(search.lineage)]

@@ -61,6 +61,11 @@ impl Chains {
         entries.any(|entry| entry.kind == EntryKind::Base && entry.at_s == snapshot.taken_s)
     }
 
+    /// Whether the revision has decreased under one of these memberships.
+    pub(in crate::backup) fn has_rollback(&self) -> bool {
+        self.series.values().flatten().any(|entry| entry.timeline.epoch > 0)
+    }
+
     /// When the newest delta of a cluster was saved, whether or not it can be restored.
     pub fn newest_delta_s(&self, cluster_id: &str) -> Option<i64> {
         let own = self.series.iter().filter(|((id, _), _)| id == cluster_id);

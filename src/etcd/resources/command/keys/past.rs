@@ -38,12 +38,10 @@ pub(super) struct Past {
     pub(super) subject: String,
     /// Where they were read.
     pub(super) origin: String,
-    /// Set if the prefix covers keys of Kubernetes or Patroni.
-    pub(super) managed: Option<Refusal>,
+    /// Why they must not be written, unless a flag allows it. A dry run still lists them.
+    pub(super) refusal: Option<Refusal>,
     /// Those that were deleted again later.
     pub(super) deleted_later: BTreeSet<Vec<u8>>,
-    /// The revisions in which that could not be checked.
-    pub(super) unchecked: Vec<Revisions>,
 }
 
 pub(super) struct Reader<'a> {
@@ -71,17 +69,23 @@ impl Reader<'_> {
         };
         let destination = self.writer.destination().await?;
         let member = Member::find(self.cluster, Choice::Node(destination.node.as_str())).await?;
-        let (bounds, mut changes) = member
-            .history(ReadHistoryRequest {
-                prefixes: self.prefix.with_context(),
-                after: revision,
-                puts_until: deleted.map_or(revision, |range| range.last),
-                with_deletions: deleted.is_some(),
-                with_state: true,
-                with_values: true,
-                ..ReadHistoryRequest::default()
-            })
-            .await?;
+        let request = ReadHistoryRequest {
+            prefixes: self.prefix.with_context(),
+            after: revision,
+            puts_until: deleted.map_or(revision, |range| range.last),
+            with_deletions: deleted.is_some(),
+            with_state: true,
+            with_values: true,
+            ..ReadHistoryRequest::default()
+        };
+        let (bounds, mut changes) = match member.history(request).await {
+            // Unlike `--deleted`, this form needs no later changes.
+            Err(unread) if deleted.is_none() => {
+                let lack = format!("{unread}, so the deltas are needed");
+                return Ok((self.of_backup(&self.backup_at(revision, &lack).await?).await?, None));
+            }
+            read => read?,
+        };
         if deleted.is_some_and(|range| range.last > bounds.revision) {
             return Err(Refusal::FutureRevision { current: bounds.revision }.into());
         }
@@ -100,6 +104,10 @@ impl Reader<'_> {
         Ok((past, Some(destination)))
     }
 
+    fn check_managed(&self, keys: &Keys) -> Option<Refusal> {
+        self.prefix.check_keys(keys).err().filter(|_| !self.arguments.allow_managed_keys)
+    }
+
     fn backups(&self) -> Result<Backups<'_>, Failure> {
         Backups::of(self.cluster, &self.arguments.source)
     }
@@ -113,38 +121,37 @@ impl Reader<'_> {
     ) -> Result<Past, Failure> {
         let lack = match self.arguments.deleted {
             Some(range) => format!(
-                "etcd has compacted the values from before revision {}, which is a gap unless the \
-                 deltas have them",
-                range.first
+                "etcd has compacted the values from before revision {}, and can revert only the \
+                 deletions after revision {}. Earlier ones need the deltas of a backup schedule",
+                range.first, bounds.compacted
             ),
             None => format!(
                 "etcd has only revisions {} to {}, so the deltas are needed",
                 bounds.compacted, bounds.revision
             ),
         };
-        let explain = |error: Failure| format!("{lack}: {error}");
-        let backups = self.backups().map_err(explain)?;
-        let target = Target { to_revision: Some(revision), ..Target::default() };
-        let backup = backups.find(target).await.map_err(explain)?;
+        let backup = self.backup_at(revision, &lack).await?;
         let Some(range) = self.arguments.deleted else {
             return self.of_backup(&backup).await;
         };
         let period = backup.replay.written_by_s.unwrap_or(0)..=i64::MAX;
-        let deltas = backups
+        let deltas = self
+            .backups()?
             .deltas(&period, |delta| {
                 delta.entry.to >= range.first && delta.after < bounds.compacted
             })
             .await?;
-        let mut rollbacks = deltas.span.gaps.iter().filter(|gap| gap.after.revision >= range.first);
-        if rollbacks.any(|gap| gap.until.revision < gap.after.revision.min(range.last)) {
+        let mut later_gaps = deltas.span.gaps.iter().filter(|gap| period.contains(&gap.after.at_s));
+        if later_gaps.any(|gap| gap.until.revision < gap.after.revision.min(range.last)) {
             return Err(Refusal::OtherHistory(range.last).into());
         }
         let prefixes = self.prefix.with_context();
         let mut deletions = Deletions::new(range, select(&backup, prefixes.clone()).await?.keys);
-        let filter = move |change: Change| {
-            let is_needed = change.revision <= range.last || change.stored.is_none();
-            let is_selected = prefixes.iter().any(|prefix| change.key.starts_with(prefix));
-            (is_needed && is_selected).then_some(change)
+        let filter = move |mut change: Change| {
+            if let Some(stored) = change.stored.as_mut().filter(|_| change.revision > range.last) {
+                stored.value = Vec::new();
+            }
+            prefixes.iter().any(|prefix| change.key.starts_with(prefix)).then_some(change)
         };
         let follow = |delta: &Unread, changes| {
             Ok(deletions.follow(delta.after + 1..=delta.entry.to, changes)?)
@@ -152,6 +159,13 @@ impl Reader<'_> {
         deltas.read(filter, follow).await?;
         deletions.follow(bounds.compacted + 1..=bounds.revision, live)?;
         self.of_deletions(range, deletions, "from the deltas")
+    }
+
+    /// `lack` says why a backup is needed.
+    async fn backup_at(&self, revision: i64, lack: &str) -> Result<Backup, Failure> {
+        let target = Target { to_revision: Some(revision), ..Target::default() };
+        let found = async { self.backups()?.find(target).await };
+        Ok(Box::pin(found).await.map_err(|error| format!("{lack}: {error}"))?)
     }
 
     async fn of_backup(&self, backup: &Backup) -> Result<Past, Failure> {
@@ -167,7 +181,7 @@ impl Reader<'_> {
 
     fn as_of(&self, selection: Selection, origin: String, choice: &str) -> Result<Past, Failure> {
         let Selection { revision, mut keys } = selection;
-        let managed = self.prefix.check_keys(&keys).err();
+        let refusal = self.check_managed(&keys);
         keys.retain(|key, _| self.prefix.covers(key));
         let subject = format!("below {}, as of revision {revision}", self.prefix);
         if keys.is_empty() {
@@ -177,7 +191,7 @@ impl Reader<'_> {
             )
             .into());
         }
-        Ok(Past { keys, subject, origin, managed, ..Past::default() })
+        Ok(Past { keys, subject, origin, refusal, ..Past::default() })
     }
 
     fn of_deletions(
@@ -197,13 +211,13 @@ impl Reader<'_> {
             )
             .into());
         }
+        let later_gap = deleted.unchecked.first().filter(|_| !self.arguments.allow_later_gaps);
         Ok(Past {
             keys: deleted.keys,
             subject: format!("below {}, deleted in {range}", self.prefix),
             origin: origin.to_owned(),
-            managed: self.prefix.check_keys(&all).err(),
+            refusal: self.check_managed(&all).or_else(|| later_gap.copied().map(Refusal::LaterGap)),
             deleted_later: deleted.deleted_later,
-            unchecked: deleted.unchecked,
         })
     }
 }

@@ -74,16 +74,14 @@ async fn undo(reader: &Reader<'_>) -> CommandResult {
 /// Prints the difference, unless the backup or the cluster is refused.
 async fn propose(reader: &Reader<'_>) -> Result<Proposal, Failure> {
     let Reader { arguments, prefix, cluster, writer } = reader;
-    let refuses_managed = !arguments.allow_managed_keys && !arguments.dry_run;
-    if refuses_managed {
+    if !arguments.allow_managed_keys && !arguments.dry_run {
         prefix.check_name()?;
     }
     let (past, destination) = Box::pin(reader.read()).await?;
-    let Past { keys, subject, origin, managed, deleted_later, unchecked } = past;
-    let refusal = match managed.filter(|_| !arguments.allow_managed_keys) {
-        Some(refusal) if refuses_managed => return Err(refusal.into()),
-        refusal => refusal,
-    };
+    let Past { keys, subject, origin, refusal, deleted_later } = past;
+    if let Some(refusal) = refusal.clone().filter(|_| !arguments.dry_run) {
+        return Err(refusal.into());
+    }
     let destination = match destination {
         Some(destination) => destination,
         None => writer.destination().await?,
@@ -101,12 +99,6 @@ async fn propose(reader: &Reader<'_>) -> Result<Proposal, Failure> {
     destination.check_quota(&difference)?;
     for node in &destination.unchecked {
         show(&format!("Node {node} does not respond, so its room below the quota is unknown.\n"))?;
-    }
-    for revisions in unchecked {
-        show(&format!(
-            "The changes of {revisions} are unknown. If a key was recreated and deleted again \
-             there, it returns too.\n"
-        ))?;
     }
     Ok(Proposal { destination, difference, subject, refusal })
 }
