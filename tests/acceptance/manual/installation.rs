@@ -22,20 +22,21 @@ fn the_readme_leads_from_a_release_to_a_cluster() -> Outcome {
     for end in ["SHA256SUMS", "linux_amd64.zip", "manifest.json"] {
         check.expect_output(&format!("{stem}{end}"));
     }
-    apply_the_quickstart(&site, &newcomer)?;
+    apply_the_quickstart(&newcomer)?;
     frozen::keep(&newcomer.home().join("examples/quickstart"), site.hosts())?;
     site.down()
 }
 
-fn apply_the_quickstart(site: &Site, newcomer: &Newcomer<'_>) -> Outcome {
+fn apply_the_quickstart(newcomer: &Newcomer<'_>) -> Outcome {
     newcomer.follow(&code(GUIDE, "## 3.", "shell")?[0])?.expect_ok();
     let commands = code(GUIDE, "## 5.", "shell")?;
     let hosts = r#"echo 'hosts = ["10.0.1.10", "10.0.1.11", "10.0.1.12"]' > terraform.tfvars"#;
     let applied = newcomer.follow(&format!("cd examples/quickstart\n{hosts}\n{}", commands[0]))?;
     applied.expect_ok();
     applied.expect_output("Apply complete! Resources: 2 added");
-    let health = site.hosts()[0].root_text(&["sh", "-c", &commands[1].replace("k8s", "demo")])?;
-    assert_eq!(health.matches("is healthy").count(), 3, "{health}");
+    let check = commands[1].replace("k8s", "demo");
+    let health = newcomer.follow(&format!("cd examples/quickstart\n{check}"))?;
+    assert_eq!(health.text.matches("is healthy").count(), 3, "{health}");
     Ok(())
 }
 

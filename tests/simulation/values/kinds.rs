@@ -33,7 +33,7 @@ const KINDS: &[(Kind, &str)] = &[
     (CertificateName, "sans server_sans"),
     (Duration, "create read update delete connect_timeout auto_compaction_retention"),
     (Duration, "lifetime certificate_lifetime default_lifetime min_lifetime max_lifetime"),
-    (Duration, "extra_options interval"),
+    (Duration, "extra_options interval recovery_windows_period"),
     (MemberDirectory, "data_dir wal_dir bin_dir config_dir certificate_dir"),
     (Bucket, "bucket"),
     (Prefix, "s3.prefix"),

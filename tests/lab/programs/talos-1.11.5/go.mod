@@ -210,7 +210,7 @@ require (
 	github.com/siderolabs/go-blockdevice/v2 v2.0.19 // indirect
 	github.com/siderolabs/go-circular v0.2.3 // indirect
 	github.com/siderolabs/go-cmd v0.1.3 // indirect
-	github.com/siderolabs/go-debug v0.6.2 // indirect
+	github.com/siderolabs/go-debug v0.6.3 // indirect
 	github.com/siderolabs/go-kmsg v0.1.4 // indirect
 	github.com/siderolabs/go-kubernetes v0.2.26 // indirect
 	github.com/siderolabs/go-loadbalancer v0.4.0 // indirect
