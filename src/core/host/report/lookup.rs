@@ -45,12 +45,14 @@ fn take_from<T>(
 fn covers(recorded: &ObserveRequest, asked: &ObserveRequest) -> bool {
     let rest = |request: &ObserveRequest| {
         let mut rest = ObserveRequest { files: Vec::new(), issuers: Vec::new(), ..request.clone() };
+        rest.handshakes.clear();
         rest.etcd.iter_mut().for_each(|query| query.lazy_alarms = true);
         rest
     };
     rest(recorded) == rest(asked)
         && asked.files.iter().all(|query| recorded.files.contains(query))
         && asked.issuers.iter().all(|path| recorded.issuers.contains(path))
+        && asked.handshakes.iter().all(|query| recorded.handshakes.contains(query))
 }
 
 /// The owners in the ledger. Those that this login cannot observe have only their names.
