@@ -3,9 +3,8 @@
 //!
 //! Each is a Go module below `programs/` that names main packages of upstream as its tools;
 //! `go.sum` pins every source. A file `ldflags` beside it holds what upstream's own release build
-//! sets, such as the version that it prints; a file `toolchain` names the compiler where the one at
-//! hand is too new for the sources. A file `conda-forge` names packages that may replace the
-//! binaries where the exact version does not matter.
+//! sets, such as the version that it prints. A file `conda-forge` names packages that may replace
+//! the binaries where the exact version does not matter.
 
 use std::fs;
 use std::io;
@@ -131,7 +130,6 @@ impl Program {
             hash.update(self.read(file)?);
         }
         hash.update(self.beside("ldflags")?.unwrap_or_default());
-        hash.update(self.beside("toolchain")?.unwrap_or_default());
         let hash = &hex::encode(hash.finalize())[..12];
         let name = format!("{}-{}-{hash}", self.name, self.version);
         // Tests find the binaries that run on this machine by the start of the name.
@@ -239,9 +237,6 @@ impl Program {
         go.env("GOARCH", self.architecture.to_string());
         go.env("CGO_ENABLED", "0")
             .env("GOFLAGS", format!("{flags} -trimpath -buildvcs=false").trim());
-        if let Some(toolchain) = self.beside("toolchain")? {
-            go.env("GOTOOLCHAIN", toolchain.trim());
-        }
         command::long(&format!("building {} {}", binary(package), self.version), &mut go)
             .map_err(|source| Error::Build { package: package.to_owned(), source })?;
         Ok(())
