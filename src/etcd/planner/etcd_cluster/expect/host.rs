@@ -31,7 +31,7 @@ use crate::{
     },
     host::{expected::Access, item::Item},
     name::NodeKey,
-    observation::facts::{CertificateFact, CheckResult, FileKind, Transient, UnitFact},
+    observation::facts::{CertificateFact, CheckResult, FileKind, HostFacts, Transient, UnitFact},
     release::{archive::Project, binaries::archive_mismatch, version},
 };
 
@@ -63,7 +63,9 @@ impl Expected<'_> {
         let issuer = &self.desired.issuer;
         let fingerprint = issuer.fingerprint.clone().unwrap_or_default();
         let root = CertificateFact { present: true, fingerprint, ..CertificateFact::default() };
-        let is_next_ca = self.uses_next_ca();
+        // Unless the root was deleted, a host without it has missed the rotation to this CA.
+        let was_deleted = |host: &HostFacts| host.deleted.contains(&issuer.root_path());
+        let is_next_ca = self.uses_next_ca() || !self.before.host(key).is_some_and(was_deleted);
         let paths =
             Role::ALL.map(|role| self.desired.certificate_stem(key, role.as_str()) + ".crt");
         self.on_host(key, |host| {
