@@ -139,6 +139,17 @@ fn lost_quorum(state: &ClusterState<'_>) -> Problem {
     Problem::new(ProblemKind::QuorumLost, text)
         .summary(format!("Cluster {name} has lost quorum"))
         .detail(format!("At the time of the refresh, it rejected writes: {reasons}."))
+        .repaired_if(starting_restores_quorum(state))
+}
+
+/// Whether the quorum lacks only members that are stopped and have their data. An apply starts
+/// those.
+fn starting_restores_quorum(state: &ClusterState<'_>) -> bool {
+    let can_vote = |key: &&NodeKey| state.has_data(key) && !state.is_drained(key);
+    let units: Vec<_> = state.nodes().filter(can_vote).filter_map(|key| state.unit(key)).collect();
+    let running = units.iter().filter(|unit| unit.is_up()).count();
+    let quorum = state.quorum();
+    quorum.is_met_by(units.len()) && !quorum.is_met_by(running)
 }
 
 /// A member that runs but does not respond. An apply only waits for it, because a restart could

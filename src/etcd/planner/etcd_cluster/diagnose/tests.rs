@@ -157,7 +157,7 @@ fn warns_about_a_full_database_an_alarm_and_an_unmanaged_member() {
 #[test]
 fn warns_about_a_lost_quorum_but_not_about_an_unknown_one() {
     let lost = |observed: &mut Observed| {
-        stop(observed, "2");
+        silence(observed, "2");
         without_quorum(observed);
         lose(observed, "3");
     };
@@ -168,6 +168,12 @@ fn warns_about_a_lost_quorum_but_not_about_an_unknown_one() {
             At the time of the refresh, it rejected writes: node 1 (10.0.1.11) has no leader; node 2 (10.0.1.12) is not responding; node 3 (10.0.1.13) is unreachable: connection timed out.
             Hint: An apply starts stopped members on the hosts that it can reach. If most members are permanently lost, see "Quorum is lost" in the guide "Disaster recovery"."#]],
     );
+    // The apply would end with a warning about what it has just repaired.
+    let stopped = |observed: &mut Observed| {
+        lost(observed);
+        stop(observed, "2");
+    };
+    check(stopped, &expect![""]);
     let partitioned = |observed: &mut Observed| {
         without_quorum(observed);
         lose(observed, "2");
