@@ -105,7 +105,7 @@ impl Question for ReadRbacRequest {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::proto::FileQuery;
+    use crate::proto::{EtcdQuery, FileQuery};
 
     fn request(paths: &[&str], content: bool) -> ObserveRequest {
         let files = paths.iter().map(|path| FileQuery { path: (*path).to_owned(), content });
@@ -123,6 +123,14 @@ mod tests {
             ..ReportEntry::default()
         };
         Report { entries: vec![entry], unreported: Vec::new() }
+    }
+
+    #[test]
+    fn a_recorded_request_covers_one_with_fewer_handshakes() {
+        let plain = request(&["/a"], false);
+        let probing = ObserveRequest { handshakes: vec![EtcdQuery::default()], ..plain.clone() };
+        assert!(covers(&probing, &plain));
+        assert!(!covers(&plain, &probing));
     }
 
     #[test]

@@ -81,7 +81,7 @@ impl Reporter {
             }
             decode(&output).ok_or_else(|| {
                 errors.push(&output);
-                failed(format!("`etcd-node report` did not run: {}", errors.printable()))
+                failed(format!("`etcd-node report` did not run: {}", errors.excerpt()))
             })
         })
     }
