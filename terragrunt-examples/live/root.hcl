@@ -1,4 +1,7 @@
 # Settings that all units share: the state backend, and the credentials that providers read from the environment.
+#
+# Terragrunt evaluates the locals of a unit and of its includes up to eight times in a run, and most other blocks twice. Files
+# that are expensive to read are therefore read in the block that needs them.
 
 terragrunt_version_constraint = ">= 1.0.0"
 
@@ -22,24 +25,6 @@ locals {
   files     = concat(["state", "ssh"], local.is_etcd ? ["etcd"] : ["clusters", "proxmox"])
   overrides = flatten([for file in local.files : lookup(local.environment.notes, file, [])])
 
-  # A local that its own file refers to is a helper. A missing or invalid file fails only the units that use it.
-  supported = read_terragrunt_config("${local.live}/common/units/names.hcl").locals.files
-  checked   = concat(["modules", "state"], local.is_etcd ? [] : ["install-schematic", "ipv6-prefixes", "proxmox", "versions"])
-  unused = {
-    for file in local.checked : file => try([
-      for name in setsubtract(keys(read_terragrunt_config("${local.live}/common/${file}.hcl").locals), local.supported[file]) :
-      name if !can(regex("local[.]${name}\\b", file("${local.live}/common/${file}.hcl")))
-    ], [])
-  }
-
-  # HCL has no function that raises an error, but a failed conversion prints its argument.
-  refusal = [
-    for file, names in local.unused : [
-      for name in names :
-      tobool("Nothing was run. In common/${file}.hcl, ${name} is not supported. Supported settings: ${join(", ", local.supported[file])}.")
-    ]
-  ]
-
   # Reading credentials.hcl may need the SOPS key. Add your own units here if they use Proxmox.
   proxmox_units = ["artifacts/registry", "clusters/[^/]+/compute", "common/[^/]+"]
   uses_proxmox = alltrue([
@@ -50,6 +35,9 @@ locals {
     for file in ["${local.live}/common/credentials.hcl"] : read_terragrunt_config(file).locals.environment if local.uses_proxmox
   ]...)
 }
+
+# Sets no input, but refuses unsupported settings.
+inputs = read_terragrunt_config("${local.live}/common/units/unsupported.hcl").inputs
 
 remote_state {
   backend = local.is_remote ? "s3" : "local"

@@ -51,21 +51,29 @@ locals {
   # With an unclear value, a protection stays on, and another switch is refused.
   protections = ["ETCD_PROTECTED", "TALOS_PROTECTED", "TG_STATE_ENCRYPT"]
   switches    = ["ETCD_DELETE_DATA", "ETCD_FORGET_UNREACHABLE", "ETCD_RESTORE_LOST", "PROXMOX_VE_INSECURE"]
-  is_on       = { for name, text in local.texts : name => !contains(["false", "0", "no", "off"], lower(text)) }
-  invalid     = [for name, text in local.texts : name if contains(local.switches, name) && local.is_on[name] && text != "true"]
+  off         = ["false", "0", "no", "off"]
 
   # HCL has no function that raises an error, but a failed conversion prints its argument.
   refusal = [
-    [for name in local.invalid : tobool("Nothing was run, because ${name} is invalid. Set it to true or false, or unset it.")],
+    [
+      for name, text in local.texts : tobool("Nothing was run, because ${name} is invalid. Set it to true or false, or unset it.")
+      if contains(local.switches, name) && !contains(local.off, lower(text)) && text != "true"
+    ],
     [
       for name, setting in local.removed : tobool("Nothing was run, because ${name} is no longer supported. Unset it, and set ${setting}.")
       if get_env(name, "") != ""
     ],
   ]
 
-  values = merge(local.texts, { for name, is_on in local.is_on : name => is_on if contains(concat(local.protections, local.switches), name) })
-  set    = { for file, names in local.variables : file => { for name, setting in names : name => setting if can(local.texts[name]) } }
-
-  overrides = { for file, names in local.set : file => { for name, setting in names : setting => local.values[name] } }
-  notes     = { for file, names in local.set : file => [for name, setting in names : "${name} (${file}: ${setting})" if name != "AWS_REGION"] }
+  overrides = {
+    for file, names in local.variables : file => merge([
+      for name, text in local.texts :
+      { (names[name]) = [text, !contains(local.off, lower(text))][contains(concat(local.protections, local.switches), name) ? 1 : 0] }
+      if contains(keys(names), name)
+    ]...)
+  }
+  notes = {
+    for file, names in local.variables :
+    file => [for name in keys(local.texts) : "${name} (${file}: ${names[name]})" if contains(keys(names), name) && name != "AWS_REGION"]
+  }
 }

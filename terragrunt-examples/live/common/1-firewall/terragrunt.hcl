@@ -5,7 +5,8 @@ include "root" {
 
 locals {
   index   = read_terragrunt_config("../units/cluster-index.hcl").locals
-  proxmox = local.index.proxmox
+  talos   = read_terragrunt_config("../units/talos.hcl").locals
+  proxmox = local.talos.proxmox
 
   default_networks = local.proxmox.firewall_enabled ? local.proxmox.admin_networks : []
 }
@@ -16,7 +17,7 @@ terraform {
   before_hook "protect" {
     commands = ["plan", "apply", "destroy"]
     execute  = ["sh", "../settings/scripts/protect.sh"]
-    if       = local.index.refuses_destroy
+    if       = local.talos.refuses_destroy
   }
 
   before_hook "rules" {
@@ -35,7 +36,7 @@ dependencies {
 generate "provider" {
   path      = "provider.tf"
   if_exists = "overwrite_terragrunt"
-  contents  = local.index.provider
+  contents  = local.talos.provider
 }
 
 inputs = {

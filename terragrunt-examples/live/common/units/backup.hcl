@@ -2,22 +2,23 @@
 
 locals {
   common  = find_in_parent_folders("common")
-  index   = read_terragrunt_config("${local.common}/units/cluster-index.hcl").locals
+  talos   = read_terragrunt_config("${local.common}/units/talos.hcl").locals
   ssh     = read_terragrunt_config("${local.common}/units/ssh.hcl").locals
-  state   = merge(read_terragrunt_config("${local.common}/state.hcl").locals, local.index.overrides.state)
+  state   = merge(read_terragrunt_config("${local.common}/state.hcl").locals, local.talos.overrides.state)
   unit    = basename(dirname(find_in_parent_folders("cluster.hcl")))
   own     = read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals
-  cluster = merge(local.index.defaults, local.own)
+  cluster = merge(local.talos.defaults, local.own)
 
   # The workflows log in as the schedule's read_only_user.
   read_only_key = get_env("TG_BACKUP_SSH_KEY_FILE", "")
   read_only_ssh = merge(local.ssh.settings, {
-    user             = try(local.own.backup.read_only_user, local.index.shared.backup.read_only_user, local.ssh.settings.user, null)
+    user             = try(local.own.backup.read_only_user, local.talos.shared.backup.read_only_user, local.ssh.settings.user, null)
     private_key_file = local.read_only_key
   })
   login = local.read_only_key == "" ? jsonencode({ ssh = local.ssh.settings }) : jsonencode({ ssh = local.read_only_ssh, read_only = true })
 
-  secret_files = [for name in ["common", local.unit] : "${local.index.secrets_directory}/${name}.tfvars"]
+  directory    = read_terragrunt_config("${local.common}/units/secrets.hcl").locals.directory
+  secret_files = [for name in ["common", local.unit] : "${local.directory}/${name}.tfvars"]
   described    = [for file in local.secret_files : fileexists(file) ? file : "${file}, which does not exist"]
   secrets_hint = "Shared access keys belong in secret_access_keys of ${local.described[0]}. Other secrets belong in ${local.described[1]}."
 
@@ -34,8 +35,8 @@ terraform {
   }
 
   before_hook "prepare" {
-    commands = local.index.generating_commands
-    execute  = concat(["sh", "../settings/scripts/prepare-talos.sh", local.index.refuses_destroy ? local.unit : ""], local.secret_files)
+    commands = local.talos.generating_commands
+    execute  = concat(["sh", "../settings/scripts/prepare-talos.sh", local.talos.refuses_destroy ? local.unit : ""], local.secret_files)
   }
 }
 
@@ -45,7 +46,7 @@ generate "settings" {
   if_exists         = "overwrite"
   disable_signature = true
   contents = jsonencode({
-    settings = merge(local.index.settings, { unit = local.unit, own = local.own })
+    settings = merge(read_terragrunt_config("${local.common}/units/cluster-index.hcl").locals.settings, { unit = local.unit, own = local.own })
     ca_key   = try(yamldecode(split("\n---\n", values(dependency.config.outputs.machine_configurations)[0])[0]).machine.ca.key, null)
     talos = {
       name           = local.cluster.cluster_name

@@ -2,10 +2,10 @@
 
 locals {
   common  = find_in_parent_folders("common")
-  index   = read_terragrunt_config("${local.common}/units/cluster-index.hcl").locals
+  talos   = read_terragrunt_config("${local.common}/units/talos.hcl").locals
   unit    = basename(dirname(find_in_parent_folders("cluster.hcl")))
   own     = read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals
-  cluster = merge(local.index.defaults, local.own)
+  cluster = merge(local.talos.defaults, local.own)
 
   variables_file = "nodes.auto.tfvars.json"
 
@@ -15,7 +15,7 @@ locals {
   rolling_upgrades = try(coalesce(tobool(local.rollout_settings.rolling_upgrades)), false)
 
   # Only a plan or an apply contacts the nodes.
-  contacts_nodes = contains(["plan", "apply"], get_terraform_command()) && !local.index.destroys
+  contacts_nodes = contains(["plan", "apply"], get_terraform_command()) && !local.talos.destroys
   scope          = local.contacts_nodes && (local.health_checks || local.rolling_upgrades) ? "nodes" : "state"
 
   # The mocks use the real node names, so that a plan is accurate before the VMs exist.
@@ -30,8 +30,8 @@ terraform {
   source = format(read_terragrunt_config("${local.common}/units/source.hcl").locals.pattern, "talos-bootstrap")
 
   before_hook "prepare" {
-    commands = local.index.generating_commands
-    execute  = ["sh", "../settings/scripts/prepare-talos.sh", local.index.refuses_destroy ? local.unit : ""]
+    commands = local.talos.generating_commands
+    execute  = ["sh", "../settings/scripts/prepare-talos.sh", local.talos.refuses_destroy ? local.unit : ""]
   }
 
   before_hook "observe" {
@@ -46,7 +46,7 @@ generate "nodes" {
   if_exists         = "overwrite"
   disable_signature = true
   contents = jsonencode({
-    settings               = merge(local.index.settings, { unit = local.unit, own = local.own })
+    settings               = merge(read_terragrunt_config("${local.common}/units/cluster-index.hcl").locals.settings, { unit = local.unit, own = local.own })
     nodes                  = dependency.config.outputs.nodes
     machine_configurations = dependency.config.outputs.machine_configurations
     client_configuration   = dependency.config.outputs.client_configuration
@@ -58,7 +58,7 @@ dependency "config" {
 
   mock_outputs = {
     nodes                  = local.mock_nodes
-    talos_version          = local.index.versions.talos_version
+    talos_version          = local.talos.versions.talos_version
     machine_configurations = { for name, node in local.mock_nodes : name => "version: v1alpha1\nmachine:\n  type: ${node.role}\ncluster: {}\n" }
     client_configuration   = { ca_certificate = "mock-ca", client_certificate = "mock-certificate", client_key = "mock-key" }
   }
@@ -75,12 +75,12 @@ dependency "compute" {
 
 inputs = {
   cluster_name     = local.cluster.cluster_name
-  cilium_version   = local.index.versions.cilium_version
+  cilium_version   = local.talos.versions.cilium_version
   machine_ids      = dependency.compute.outputs.machine_ids
   talos_version    = dependency.config.outputs.talos_version
   health_checks    = local.health_checks
   rolling_upgrades = local.rolling_upgrades
   variables_file   = local.variables_file
 
-  backup_secrets_file = "${local.index.secrets_directory}/${local.unit}.tfvars"
+  backup_secrets_file = "${read_terragrunt_config("${local.common}/units/secrets.hcl").locals.directory}/${local.unit}.tfvars"
 }

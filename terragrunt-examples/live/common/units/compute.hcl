@@ -2,10 +2,10 @@
 
 locals {
   common  = find_in_parent_folders("common")
-  index   = read_terragrunt_config("${local.common}/units/cluster-index.hcl").locals
+  talos   = read_terragrunt_config("${local.common}/units/talos.hcl").locals
   unit    = basename(dirname(find_in_parent_folders("cluster.hcl")))
   own     = read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals
-  cluster = merge(local.index.defaults, local.own)
+  cluster = merge(local.talos.defaults, local.own)
 
   health_checks = try(coalesce(tobool(local.cluster.health_checks)), true)
   config_unit   = local.health_checks ? "${get_terragrunt_dir()}/../config" : ""
@@ -18,8 +18,8 @@ terraform {
   source = format(read_terragrunt_config("${local.common}/units/source.hcl").locals.pattern, "talos-compute")
 
   before_hook "prepare" {
-    commands = local.index.generating_commands
-    execute  = ["sh", "../settings/scripts/prepare-talos.sh", local.index.refuses_destroy ? local.unit : ""]
+    commands = local.talos.generating_commands
+    execute  = ["sh", "../settings/scripts/prepare-talos.sh", local.talos.refuses_destroy ? local.unit : ""]
   }
 
   before_hook "controlplanes" {
@@ -41,13 +41,15 @@ generate "settings" {
   path              = "settings.auto.tfvars.json"
   if_exists         = "overwrite"
   disable_signature = true
-  contents          = jsonencode({ settings = merge(local.index.settings, { unit = local.unit, own = local.own }) })
+  contents = jsonencode({
+    settings = merge(read_terragrunt_config("${local.common}/units/cluster-index.hcl").locals.settings, { unit = local.unit, own = local.own })
+  })
 }
 
 generate "provider" {
   path      = "provider.tf"
   if_exists = "overwrite_terragrunt"
-  contents  = local.index.provider
+  contents  = local.talos.provider
 }
 
 # Ordering only: a VM needs its bridge and its security group.
@@ -61,10 +63,10 @@ dependency "registry" {
   # When disabled, that unit need not exist. Its outputs are then the mocks, which the module ignores.
   enabled = try(local.cluster.artifact_overrides.iso_file_id == null, true)
 
-  mock_outputs                            = local.index.registry_mock
+  mock_outputs                            = local.talos.registry_mock
   mock_outputs_allowed_terraform_commands = ["init", "validate", "plan", "show", "destroy"]
 }
 
 inputs = {
-  artifacts = { registry = dependency.registry.outputs, versions = local.index.versions }
+  artifacts = { registry = dependency.registry.outputs, versions = local.talos.versions }
 }

@@ -2,25 +2,25 @@
 
 locals {
   common    = find_in_parent_folders("common")
-  index     = read_terragrunt_config("${local.common}/units/cluster-index.hcl").locals
+  talos     = read_terragrunt_config("${local.common}/units/talos.hcl").locals
   schematic = read_terragrunt_config("${local.common}/install-schematic.hcl").locals
   unit      = basename(dirname(find_in_parent_folders("cluster.hcl")))
   own       = read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals
-  cluster   = merge(local.index.defaults, local.own)
+  cluster   = merge(local.talos.defaults, local.own)
 }
 
 terraform {
   source = format(read_terragrunt_config("${local.common}/units/source.hcl").locals.pattern, "talos-config")
 
   before_hook "prepare" {
-    commands = local.index.generating_commands
-    execute  = ["sh", "../settings/scripts/prepare-talos.sh", local.index.refuses_destroy ? local.unit : ""]
+    commands = local.talos.generating_commands
+    execute  = ["sh", "../settings/scripts/prepare-talos.sh", local.talos.refuses_destroy ? local.unit : ""]
   }
 
   # The state decides the addresses and the peering of an existing cluster. A destroy must not depend on them.
   before_hook "previous_outputs" {
     commands = get_terraform_commands_that_need_vars()
-    execute  = ["sh", "scripts/previous-outputs.sh", local.index.destroys ? "ignore" : "read"]
+    execute  = ["sh", "scripts/previous-outputs.sh", local.talos.destroys ? "ignore" : "read"]
   }
 }
 
@@ -29,7 +29,9 @@ generate "settings" {
   path              = "settings.auto.tfvars.json"
   if_exists         = "overwrite"
   disable_signature = true
-  contents          = jsonencode({ settings = merge(local.index.settings, { unit = local.unit, own = local.own }) })
+  contents = jsonencode({
+    settings = merge(read_terragrunt_config("${local.common}/units/cluster-index.hcl").locals.settings, { unit = local.unit, own = local.own })
+  })
 }
 
 # No node accepts other secrets, so this also refuses -replace. prevent_destroy must be a literal, so the module cannot take it as a variable.
@@ -39,7 +41,7 @@ generate "protection" {
   contents  = <<-EOF
     resource "talos_machine_secrets" "this" {
       lifecycle {
-        prevent_destroy = ${local.index.is_protected}
+        prevent_destroy = ${local.talos.is_protected}
       }
     }
   EOF
@@ -54,7 +56,7 @@ dependency "registry" {
   config_path = "${get_terragrunt_dir()}/../../../artifacts/registry"
   enabled     = try(local.cluster.artifact_overrides.iso_file_id == null, true)
 
-  mock_outputs                            = local.index.registry_mock
+  mock_outputs                            = local.talos.registry_mock
   mock_outputs_allowed_terraform_commands = ["init", "validate", "plan", "show", "destroy"]
 }
 
@@ -63,9 +65,9 @@ dependency "images" {
   enabled     = try(local.cluster.artifact_overrides.installer_image == null, true)
 
   mock_outputs = {
-    installer_image = "mock-registry.invalid/talos-frr-installer:${local.index.versions.talos_version}"
+    installer_image = "mock-registry.invalid/talos-frr-installer:${local.talos.versions.talos_version}"
     talos_image_id  = "mock-schematic-id"
-    talos_version   = local.index.versions.talos_version
+    talos_version   = local.talos.versions.talos_version
   }
   mock_outputs_allowed_terraform_commands = ["init", "validate", "plan", "show", "destroy"]
 }
@@ -74,11 +76,11 @@ inputs = {
   # The hook of the same name overrides this, or fails the run.
   previous_outputs = {}
 
-  bgp_gateway = lookup(local.index.proxmox, "bgp_gateway", {})
+  bgp_gateway = lookup(local.talos.proxmox, "bgp_gateway", {})
   artifacts = {
     registry = dependency.registry.outputs
     images   = dependency.images.outputs
-    versions = local.index.versions
+    versions = local.talos.versions
     has_frr  = lookup(local.schematic, "has_frr", local.schematic.mode == "imager")
   }
 }

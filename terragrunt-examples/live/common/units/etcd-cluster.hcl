@@ -3,13 +3,12 @@
 locals {
   common = find_in_parent_folders("common")
   unit   = basename(get_terragrunt_dir())
-  index  = read_terragrunt_config("${local.common}/units/etcd-index.hcl").locals
+  shared = read_terragrunt_config("${local.common}/etcd.hcl").locals
   file   = read_terragrunt_config("${get_terragrunt_dir()}/cluster.hcl")
-  own    = merge({}, local.file.locals)
 
-  clusters = keys(local.index.settings.clusters)
-  canary   = lookup(local.index.settings.shared, "first", contains(local.clusters, "events") ? "events" : local.clusters[0])
-  cluster  = merge({ ca_unit = null, issuer = null }, local.index.settings.shared, local.own)
+  clusters = sort([for file in fileset("${get_terragrunt_dir()}/..", "*/cluster.hcl") : dirname(file)])
+  canary   = lookup(local.shared, "first", contains(local.clusters, "events") ? "events" : local.clusters[0])
+  cluster  = merge({ ca_unit = null, issuer = null }, local.shared, local.file.locals)
   ca_unit  = coalesce(local.cluster.ca_unit, "ca")
 }
 
@@ -25,7 +24,7 @@ dependency "ca" {
   config_path = "${get_terragrunt_dir()}/../${local.ca_unit}"
 
   # The module refuses an unknown name. As a dependency, it would also fail the other units.
-  enabled = local.cluster.issuer == null && contains(keys(local.index.settings.cas), local.ca_unit)
+  enabled = local.cluster.issuer == null && contains(fileset("${get_terragrunt_dir()}/..", "*/ca.hcl"), "${local.ca_unit}/ca.hcl")
 
   mock_outputs = {
     issuer = {
@@ -42,6 +41,10 @@ dependency "ca" {
 }
 
 inputs = {
-  issuer   = try(coalesce(local.cluster.issuer), dependency.ca.outputs.issuer)
-  settings = merge(local.index.settings, { unit = local.unit, own = local.own, misplaced = try(keys(local.file.inputs), []) })
+  issuer = try(coalesce(local.cluster.issuer), dependency.ca.outputs.issuer)
+  settings = merge(read_terragrunt_config("${local.common}/units/etcd-index.hcl").locals.settings, {
+    unit      = local.unit
+    own       = merge({}, local.file.locals)
+    misplaced = try(keys(local.file.inputs), [])
+  })
 }

@@ -1,4 +1,5 @@
-# Finds the etcd units by their directories. An invalid file fails only its own unit.
+# Finds the etcd units by their directories. An invalid file fails only its own unit. This reads the file of every
+# unit, so a unit uses it outside its locals (see root.hcl).
 locals {
   overrides = read_terragrunt_config("../environment.hcl").locals.overrides
   directory = "${get_terragrunt_dir()}/../../etcd"

@@ -1,19 +1,18 @@
 # The provider and the secrets of the CA units and the etcd cluster units.
 
 locals {
-  common = find_in_parent_folders("common")
-  unit   = basename(get_terragrunt_dir())
-  index  = read_terragrunt_config("${local.common}/units/etcd-index.hcl").locals
-  ssh    = read_terragrunt_config("${local.common}/units/ssh.hcl").locals
-  state  = merge(read_terragrunt_config("${local.common}/state.hcl").locals, local.index.overrides.state)
+  common    = find_in_parent_folders("common")
+  unit      = basename(get_terragrunt_dir())
+  overrides = read_terragrunt_config("${local.common}/environment.hcl").locals.overrides
+  state     = merge(read_terragrunt_config("${local.common}/state.hcl").locals, local.overrides.state)
   etcd = merge(
     { download_mirror = "", secrets_directory = "${get_env("HOME", "")}/.config/etcd-secrets" },
-    local.index.settings.shared, local.index.overrides.etcd,
+    read_terragrunt_config("${local.common}/etcd.hcl").locals, local.overrides.etcd,
   )
 
   # Only the paths of these files are passed on. common.tfvars applies to all units, restore.tfvars to all clusters, and
   # ca-restore.tfvars to all CAs.
-  is_ca        = contains(keys(local.index.settings.cas), local.unit)
+  is_ca        = fileexists("${get_terragrunt_dir()}/ca.hcl")
   secret_files = [for name in ["common", local.is_ca ? "ca-restore" : "restore", local.unit] : "${local.etcd.secrets_directory}/${name}.tfvars"]
   described    = [for file in local.secret_files : fileexists(file) ? file : "${file}, which does not exist"]
   secrets_hint = "Shared access keys belong in secret_access_keys of ${local.described[0]}. Other secrets belong in ${local.described[2]}."
@@ -28,7 +27,7 @@ terraform {
     optional_var_files = local.secret_files
     env_vars = {
       ETCD_SECRETS_HINT = local.secrets_hint
-      TF_VAR_login      = jsonencode({ ssh = local.ssh.settings })
+      TF_VAR_login      = jsonencode({ ssh = read_terragrunt_config("${local.common}/units/ssh.hcl").locals.settings })
     }
   }
 
@@ -42,11 +41,11 @@ generate "provider" {
   path      = "provider.tf"
   if_exists = "overwrite_terragrunt"
   contents  = <<-EOF
-    ${local.ssh.variable}
+    ${read_terragrunt_config("${local.common}/units/ssh.hcl").locals.variable}
     provider "etcd" {
       state_name = ${local.state.bucket == "" ? "null" : "join(\"/\", [${jsonencode(local.state_name)}, terraform.workspace])"}
 
-      ${indent(2, local.ssh.block)}
+      ${indent(2, read_terragrunt_config("${local.common}/units/ssh.hcl").locals.block)}
       download {
         mirror = ${local.etcd.download_mirror == "" ? "null" : jsonencode(local.etcd.download_mirror)}
       }
