@@ -127,12 +127,15 @@ impl OnHosts for Desired {
         move_nodes::updates(self, desired, observed, known)
     }
 
-    fn lost(&self, before: &Self, observed: &Observed) -> Vec<NodeKey> {
+    fn declared_lost(&self, before: &Self) -> Vec<NodeKey> {
         let forced = if forces_new_cluster(before, self) { self.restore.as_ref() } else { None };
         let lost_nodes = forced.into_iter().flat_map(|restore| &restore.lost_nodes);
-        let lost_nodes = lost_nodes.filter_map(|key| NodeKey::parse(key).ok());
-        let unlisted = ClusterState::new(self, observed).absent().into_iter();
-        lost_nodes.chain(unlisted.cloned()).collect()
+        lost_nodes.filter_map(|key| NodeKey::parse(key).ok()).collect()
+    }
+
+    fn lost(&self, before: &Self, observed: &Observed) -> Vec<NodeKey> {
+        let unlisted = ClusterState::new(self, observed).absent().into_iter().cloned();
+        self.declared_lost(before).into_iter().chain(unlisted).collect()
     }
 
     fn settings(&self) -> Self {

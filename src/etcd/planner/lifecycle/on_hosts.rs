@@ -96,6 +96,11 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         self.nodes().keys().filter(|key| observed.host(key).is_none()).cloned().collect()
     }
 
+    /// The nodes that the configuration declares lost, and that [`Self::check_returned`] is about.
+    fn declared_lost(&self, _before: &Self) -> Vec<NodeKey> {
+        Vec::new()
+    }
+
     /// Refuses this change because hosts that it has declared lost have returned. `known` has the
     /// facts of the hosts of `before`.
     fn check_returned(&self, _before: &Self, _known: &Observed) -> Diagnostics {

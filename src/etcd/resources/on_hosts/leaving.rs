@@ -39,7 +39,7 @@ pub(super) async fn check_leaving<K: ResourceType>(
     };
     let before = &previous.desired;
     let is_reachable = |key: &NodeKey| K::Desired::LEAVES_LAST && known.host(key).is_some();
-    let declared_lost = desired.lost(before, &Observed::default());
+    let declared_lost = desired.declared_lost(before);
     let (departing, returned) = join(
         probe::<K>(previous, CheckStage::Departure, is_reachable),
         probe::<K>(previous, CheckStage::Read, |key| declared_lost.contains(key)),
@@ -140,6 +140,10 @@ fn leaving_among<K: ResourceType>(
     let Some(desired) = before.desired else { return Ok(None) };
     let mut target = Target::new(context, &before.nodes, None, desired)?;
     target.hosts.set_patience(Patience::FullUnlessRecentlyFailed, |_| true);
+    // No decision about quorum depends on a clean-up. A host that the refresh could not reach gets
+    // one more brief attempt in each apply, and a slow host accepts that.
+    let known = Observed::stored(&change.private);
+    target.hosts.set_patience(Patience::BriefUnlessRecentlyFailed, |key| known.host(key).is_none());
     Ok(Some(target))
 }
 
