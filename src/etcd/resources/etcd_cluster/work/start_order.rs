@@ -1,8 +1,9 @@
 //! Starts several members so that they do not wait for each other.
 //!
-//! A member with data listens, loads its database, asks each peer for its data hash (`corrupt.go`,
-//! `InitialCheck`), and only then serves. A peer that serves responds, and one that has not started
-//! refuses immediately. For every peer in between, the member waits until the request times out.
+//! A member listens, asks each peer a question, and only then serves: for its data hash if it has
+//! data (`corrupt.go`, `InitialCheck`), and otherwise for its member list (`isMemberBootstrapped`).
+//! A peer that serves responds, and one that has not started refuses immediately. For every peer in
+//! between, the member waits until the request times out.
 
 use std::time::Duration;
 
@@ -16,37 +17,31 @@ use tokio::{
     time::{Instant, sleep, timeout_at},
 };
 
-use super::{ClusterWork, lock_ignoring_poison};
+use super::ClusterWork;
 use crate::etcd_cluster::observe;
 
-/// etcd's timeout of that request, with an election timeout of 5 s. A longer wait would cost more
-/// than it saves.
+/// etcd's timeout of the request for a hash, with an election timeout of 5 s. A longer wait would
+/// cost more than it saves.
 pub(super) const HASH_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The head start of a member whose progress cannot be observed. It is enough for a small database.
 const HEAD_START: Duration = Duration::from_secs(1);
 
-/// Interval between probes of the peer port.
-const PAUSE: Duration = Duration::from_millis(200);
+/// The shortest interval between probes of the peer port.
+const PAUSE: Duration = Duration::from_millis(20);
 
 fn is_starting(unit: &UnitFact) -> bool {
     SubState::parse(&unit.sub_state).is_starting()
 }
 
 impl ClusterWork<'_> {
-    /// Members without data start together, and those with data one after another. A host that
-    /// fails or stalls does not keep the remaining members from starting.
+    /// Starts the members one after another. A host that fails or stalls does not keep the
+    /// remaining members from starting.
     pub(super) async fn start_all(&self, nodes: &[NodeKey]) -> Result<(), HostError> {
-        let has_data =
-            |key: &NodeKey| lock_ignoring_poison(&self.last_observed).has_data(self.desired, key);
-        let results = if nodes.iter().any(has_data) {
-            // The mutex is fair, so the members start in the order of `nodes`.
-            let queue = Mutex::new(());
-            let start = |key| self.start_in_turn(key, &queue, nodes.last() == Some(key));
-            join_all(nodes.iter().map(start)).await
-        } else {
-            join_all(nodes.iter().map(|key| self.start(key))).await
-        };
+        // The mutex is fair, so the members start in the order of `nodes`.
+        let queue = Mutex::new(());
+        let start = |key| self.start_in_turn(key, &queue, nodes.last() == Some(key));
+        let results = join_all(nodes.iter().map(start)).await;
         results.into_iter().try_for_each(|result| result.map(drop))
     }
 
@@ -78,7 +73,8 @@ impl ClusterWork<'_> {
     pub(super) async fn await_peer_port(&self, key: &NodeKey) -> PeerPortState {
         let since = Instant::now();
         loop {
-            sleep(PAUSE).await;
+            // A large database is probed less often.
+            sleep(PAUSE.max(since.elapsed() / 20)).await;
             let request = observe::peer_port(self.desired, key);
             let Ok(response) = self.hosts.observe(key, request).await else {
                 return PeerPortState::Unknown;
