@@ -36,6 +36,13 @@ impl Failed {
         self
     }
 
+    /// Records how many changes of the same call had succeeded.
+    #[must_use]
+    pub(crate) fn after(mut self, completed: u32) -> Self {
+        self.0.completed = completed;
+        self
+    }
+
     /// The message followed by the hint, for output that does not pass through the provider.
     pub(crate) fn with_hint(&self) -> String {
         format!("{self}. {}", self.0.hint).trim().to_owned()

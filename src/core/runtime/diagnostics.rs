@@ -133,8 +133,13 @@ impl HostError {
 
     /// Whether the helper returned a failure of this kind.
     pub fn failed_with(&self, kind: Kind) -> bool {
-        matches!(self, Self::Call { source, .. }
-            if source.failure().is_some_and(|failure| failure.kind() == kind))
+        self.failure().is_some_and(|failure| failure.kind() == kind)
+    }
+
+    /// The failure that the helper returned.
+    pub fn failure(&self) -> Option<&host::proto::Failure> {
+        let Self::Call { source, .. } = self else { return None };
+        source.failure()
     }
 
     /// The error in one line, without the hint.

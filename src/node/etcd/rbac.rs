@@ -4,14 +4,15 @@ use etcd_client::{
     Client, Error, Permission, PermissionType, RoleRevokePermissionOptions, UserAddOptions,
 };
 use formats::{etcd::etcd_request::USER_ADD, pki::role::ROOT_USER};
+use futures::{StreamExt as _, TryStreamExt as _, stream};
 
 use crate::{
     client::{Connection, authenticates_as_root, etcd_failed, has_token_key},
     failure::Failed,
     files::root::Root,
     proto::{
-        ChangeRbacRequest, EtcdPermission, EtcdQuery, EtcdRole, EtcdUser, ReadRbacRequest,
-        ReadRbacResponse, change_rbac_request::Action, etcd_permission::Access,
+        EtcdPermission, EtcdQuery, EtcdRole, EtcdUser, RbacChange, ReadRbacRequest,
+        ReadRbacResponse, etcd_permission::Access, rbac_change::Action,
     },
 };
 
@@ -21,6 +22,9 @@ const NOT_FOUND: &str = "name not found";
 const NOT_GRANTED: &str = "is not granted";
 const NO_PASSWORD_USER: &str = "no password user";
 
+/// etcd commits each read of a user or a role to its log. Concurrent ones share a sync.
+const CONCURRENT_READS: usize = 32;
+
 pub(crate) async fn read(
     root: &Root,
     request: &ReadRbacRequest,
@@ -29,27 +33,30 @@ pub(crate) async fn read(
     let connection = Connection::open(root, &query).await?;
     let mut client = connection.client().await?;
     let failed = |error| etcd_failed(&query, &error);
-    let mut response = ReadRbacResponse {
+    let (users, roles) = (client.user_list().await, client.role_list().await);
+    let users = stream::iter(users.map_err(failed)?.users().to_vec()).map(|name| {
+        let mut client = client.clone();
+        async move { Ok(EtcdUser { roles: client.user_get(&name).await?.roles().to_vec(), name }) }
+    });
+    let roles = stream::iter(roles.map_err(failed)?.roles().to_vec()).map(|name| {
+        let mut client = client.clone();
+        async move { Ok(EtcdRole { permissions: permissions(&mut client, &name).await?, name }) }
+    });
+    Ok(ReadRbacResponse {
         is_enabled: connection.has_authentication().await?,
         cluster_version: connection.version.etcdcluster.clone(),
-        ..ReadRbacResponse::default()
-    };
-    let users = client.user_list().await.map_err(failed)?;
-    for name in users.users() {
-        let user = client.user_get(name).await.map_err(failed)?;
-        response.users.push(EtcdUser { name: name.clone(), roles: user.roles().to_vec() });
-    }
-    let roles = client.role_list().await.map_err(failed)?;
-    for name in roles.roles() {
-        response.roles.push(EtcdRole {
-            name: name.clone(),
-            permissions: permissions(&mut client, name).await.map_err(failed)?,
-        });
-    }
-    Ok(response)
+        users: users.buffered(CONCURRENT_READS).try_collect().await.map_err(failed)?,
+        roles: roles.buffered(CONCURRENT_READS).try_collect().await.map_err(failed)?,
+    })
 }
 
-pub(crate) async fn change(root: &Root, request: &ChangeRbacRequest) -> Result<(), Failed> {
+/// `connection` is that of `query`.
+pub(crate) async fn change(
+    root: &Root,
+    connection: &Connection,
+    query: &EtcdQuery,
+    request: &RbacChange,
+) -> Result<(), Failed> {
     let user = request.user.as_str();
     let role = request.role.as_str();
     if user == ROOT_USER || (role == ROOT_USER && user.is_empty()) {
@@ -58,11 +65,9 @@ pub(crate) async fn change(root: &Root, request: &ChangeRbacRequest) -> Result<(
             "the user root and the role root cannot be changed",
         ));
     }
-    let query = request.etcd.clone().unwrap_or_default();
     let permission = request.permission.clone().unwrap_or_default();
-    let connection = Connection::open(root, &query).await?;
     let mut client = connection.client().await?;
-    let failed = |error| etcd_failed(&query, &error);
+    let failed = |error| etcd_failed(query, &error);
     let client = &mut client;
     // These actions may delete a user before they add it again, and must not be refused in between.
     if matches!(request.action(), Action::Enable | Action::SetPassword) {
@@ -74,10 +79,10 @@ pub(crate) async fn change(root: &Root, request: &ChangeRbacRequest) -> Result<(
             client.user_change_password(ROOT_USER, random_password()?).await.map(drop)
         }
         Action::Enable => {
-            check_root(root, &query)?;
+            check_root(root, query)?;
             enable(client).await
         }
-        Action::Disable if has_token_key(root, &query) => {
+        Action::Disable if has_token_key(root, query) => {
             let message = "members may admit clients without a certificate, so anyone could then \
                            read and write all keys";
             return Err(Failed::invalid("enabled", message).hint(

@@ -6,6 +6,7 @@ use super::summary::Summary;
 use crate::{failure::Failed, files::root::Root, state::audit_log};
 
 /// A call as the audit log records it.
+#[derive(Clone)]
 pub(super) struct Call {
     pub(super) name: &'static str,
     pub(super) operator: String,

@@ -1,12 +1,15 @@
 //! The calls that change a cluster through the local member.
 
-use tonic::Request;
+use std::sync::Arc;
+
+use tonic::{Request, Response};
 
 use super::{
     call::Call,
     service::{Answer, Service},
 };
 use crate::{
+    client::Connection,
     etcd::{maintenance, membership, rbac},
     proto as wire,
 };
@@ -109,22 +112,27 @@ pub(super) async fn compact(
         .await
 }
 
+/// Each change is a task of its own, with its own line in the audit log. A cancelled call therefore
+/// finishes the current change, and starts no other.
 pub(super) async fn change_rbac(
     service: &Service,
     request: Request<wire::ChangeRbacRequest>,
 ) -> Answer<wire::MemberResponse> {
     let call = Call::new("ChangeRbac", &request);
     let request = request.into_inner();
-    let endpoint = request.etcd.as_ref().map_or("", |etcd| etcd.endpoint.as_str());
-    let subject =
-        [endpoint, request.action().as_str_name(), request.user.as_str(), request.role.as_str()];
-    let subject: Vec<&str> = subject.into_iter().filter(|part| !part.is_empty()).collect();
-    let call = call.of("", &subject.join(" "));
-    service
-        .change_async(call, |root, _| async move {
-            Box::pin(rbac::change(&root, &request)).await?;
-            let outcome = wire::Outcome::Updated.into();
-            Ok(wire::MemberResponse { outcome })
-        })
-        .await
+    let query = Arc::new(request.etcd.unwrap_or_default());
+    let connection = Arc::new(Box::pin(Connection::open(&service.root, &query)).await?);
+    let updated = wire::MemberResponse { outcome: wire::Outcome::Updated.into() };
+    for (completed, change) in (0..).zip(request.changes) {
+        let subject = [&query.endpoint, change.action().as_str_name(), &change.user, &change.role];
+        let subject: Vec<&str> = subject.into_iter().filter(|part| !part.is_empty()).collect();
+        let call = call.clone().of("", &subject.join(" "));
+        let (connection, query) = (Arc::clone(&connection), Arc::clone(&query));
+        let work = move |root, _| async move {
+            let result = Box::pin(rbac::change(&root, &connection, &query, &change)).await;
+            result.map(|()| updated).map_err(|failed| failed.after(completed))
+        };
+        service.change_async(call, work).await?;
+    }
+    Ok(Response::new(updated))
 }

@@ -5,8 +5,8 @@ use std::collections::HashMap;
 use formats::backup::{Job, Manifest, SecretName, Secrets, access::Rules};
 use host::proto::{
     BackupSecrets, Download, Item, ReadSnapshotRequest, ReplayDeltasRequest, ReplayHeader,
-    StageHeader, change_rbac_request::Action, control_unit_request::Verb, item,
-    read_snapshot_response::Part, replay_deltas_request,
+    StageHeader, control_unit_request::Verb, item, read_snapshot_response::Part,
+    replay_deltas_request,
 };
 use serde_json::Value as Json;
 
@@ -176,12 +176,8 @@ async fn staging(site: &Site<'_>, out: &mut Transcript) -> Taken {
     }));
     out.show("from a healthy member", &reply, |found| change(found.outcome));
 
-    let reply = call!(
-        site,
-        1 => change_rbac(
-            ChangeRbacRequest { etcd: local(1), action: Action::CreateRole, role: "later" }
-        )
-    );
+    let changes = [super::database::create_role("later")];
+    let reply = call!(site, 1 => change_rbac(ChangeRbacRequest { etcd: local(1), changes }));
     out.note("a role that the snapshot lacks", &reply);
     Taken { header, snapshot, revision }
 }

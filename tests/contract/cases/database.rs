@@ -1,6 +1,8 @@
 //! Users and roles, and the recovery from a full database.
 
-use host::proto::{EtcdFact, EtcdPermission, change_rbac_request::Action, maintain_request::Work};
+use host::proto::{
+    EtcdFact, EtcdPermission, RbacChange, maintain_request::Work, rbac_change::Action,
+};
 
 use super::{
     Site, Transcript, USER, certificates::as_probe, change, data, eventually, local, until,
@@ -23,7 +25,7 @@ async fn rules(site: &Site<'_>, out: &mut Transcript) {
             &call!(
                 site,
                 1 => change_rbac(
-                    ChangeRbacRequest { etcd: query, action: Action::CreateRole, role: "app" }
+                    ChangeRbacRequest { etcd: query, changes: [create_role("app")] }
                 )
             ),
         );
@@ -45,10 +47,14 @@ async fn rules(site: &Site<'_>, out: &mut Transcript) {
         (Action::Enable, "", ""),
     ] {
         let permission = EtcdPermission { key: b"/app".to_vec(), ..EtcdPermission::default() };
-        let reply = call!(
-            site,
-            1 => change_rbac(ChangeRbacRequest { etcd: local(1), action, user, role, permission })
-        );
+        let changes = [RbacChange {
+            action: action.into(),
+            user: user.to_owned(),
+            role: role.to_owned(),
+            permission: Some(permission),
+            ..RbacChange::default()
+        }];
+        let reply = call!(site, 1 => change_rbac(ChangeRbacRequest { etcd: local(1), changes }));
         out.note(&format!("{action:?} {user:?} {role:?}"), &reply);
         out.show(
             "enabled, roles of the user, permissions of the role",
@@ -130,4 +136,8 @@ async fn maintenance(site: &Site<'_>, out: &mut Transcript) {
         wal_path: data(1) + "/member/wal",
     }));
     out.note("without etcdutl", &reply);
+}
+
+pub(super) fn create_role(name: &str) -> RbacChange {
+    RbacChange { action: Action::CreateRole.into(), role: name.to_owned(), ..RbacChange::default() }
 }

@@ -241,6 +241,9 @@ pub struct Failure {
     /// The last lines of a command's output or a unit's journal, at most 20.
     #[prost(string, repeated, tag = "6")]
     pub output: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// In a call with several changes, how many had succeeded.
+    #[prost(uint32, tag = "7")]
+    pub completed: u32,
 }
 /// Nested message and enum types in `Failure`.
 pub mod failure {
@@ -3060,25 +3063,32 @@ pub mod etcd_permission {
         }
     }
 }
+/// Makes the changes in order, until one fails or the caller cancels the call.
 #[allow(clippy::all)]
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ChangeRbacRequest {
     #[prost(message, optional, tag = "1")]
     pub etcd: ::core::option::Option<EtcdQuery>,
-    #[prost(enumeration = "change_rbac_request::Action", tag = "2")]
+    #[prost(message, repeated, tag = "2")]
+    pub changes: ::prost::alloc::vec::Vec<RbacChange>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RbacChange {
+    #[prost(enumeration = "rbac_change::Action", tag = "1")]
     pub action: i32,
-    #[prost(string, tag = "3")]
+    #[prost(string, tag = "2")]
     pub user: ::prost::alloc::string::String,
-    #[prost(string, tag = "4")]
+    #[prost(string, tag = "3")]
     pub role: ::prost::alloc::string::String,
-    #[prost(message, optional, tag = "5")]
+    #[prost(message, optional, tag = "4")]
     pub permission: ::core::option::Option<EtcdPermission>,
     /// If empty, the user cannot log in with a password. Never stored on the host or logged.
-    #[prost(string, tag = "6")]
+    #[prost(string, tag = "5")]
     pub password: ::prost::alloc::string::String,
 }
-/// Nested message and enum types in `ChangeRbacRequest`.
-pub mod change_rbac_request {
+/// Nested message and enum types in `RbacChange`.
+pub mod rbac_change {
     #[allow(clippy::all)]
     #[derive(
         Clone,

@@ -22,4 +22,4 @@ pub use desired::{Desired, Versions};
 pub use losses::{CLOSE_CONNECTIONS, ends_reading, warn};
 pub use plan::{drift, plan, unobservable_steps};
 pub use rules::{Access, Keys, Permission, Rules};
-pub use step::Step;
+pub use step::{Step, batches};

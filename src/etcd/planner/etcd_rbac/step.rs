@@ -1,6 +1,6 @@
 //! The steps that change users and roles.
 
-use std::fmt;
+use std::{fmt, mem};
 
 use super::rules::{Keys, Permission};
 
@@ -52,6 +52,16 @@ pub enum Step {
         role: String,
     },
     Enable,
+}
+
+/// Keeps a request far below gRPC's limit of 4 MiB.
+const MAX_BATCH: usize = 500;
+
+/// Divides ordered steps into those that one call performs. A batch has one kind of step, so
+/// enabling or disabling authentication never shares a connection with another step.
+pub fn batches(steps: &[Step]) -> impl Iterator<Item = &[Step]> {
+    let kinds = steps.chunk_by(|one, next| mem::discriminant(one) == mem::discriminant(next));
+    kinds.flat_map(|kind| kind.chunks(MAX_BATCH))
 }
 
 impl Step {
@@ -161,6 +171,13 @@ impl Step {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_batch_has_one_kind_of_step_and_a_limited_size() {
+        let roles = (0..=MAX_BATCH).map(|number| Step::CreateRole { role: number.to_string() });
+        let steps: Vec<_> = roles.chain([Step::Enable]).collect();
+        assert_eq!(batches(&steps).map(<[Step]>::len).collect::<Vec<_>>(), [MAX_BATCH, 1, 1]);
+    }
 
     #[test]
     fn a_control_character_in_a_name_is_visible() {

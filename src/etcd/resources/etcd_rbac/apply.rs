@@ -8,8 +8,8 @@ use futures::future::BoxFuture;
 use model::{Diagnostic, Diagnostics};
 use planner::{
     etcd_rbac::{
-        Config, Desired, Rules, Step, check_announced, check_cluster_version, ends_reading,
-        needs_all_members, plan, unobservable_steps,
+        Config, Desired, Rules, Step, batches, check_announced, check_cluster_version,
+        ends_reading, needs_all_members, plan, unobservable_steps,
     },
     name::NodeKey,
 };
@@ -48,10 +48,11 @@ pub(super) struct Progress {
     pub(super) has_ended_reading: bool,
 }
 
-/// A step, for the member that reported the rules.
+/// A batch of steps, for the member that reported the rules.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Request {
-    step: Step,
+    /// Not empty.
+    steps: Vec<Step>,
     node: NodeKey,
     /// Makes each wave distinct, so that [`MAX_ROUNDS`] limits repetitions instead of the executor.
     wave: usize,
@@ -59,7 +60,10 @@ pub(super) struct Request {
 
 impl fmt::Display for Request {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.step.fmt(formatter)
+        match self.steps.len() - 1 {
+            0 => self.steps[0].fmt(formatter),
+            others => write!(formatter, "{}, and {others} more of its kind", self.steps[0]),
+        }
     }
 }
 
@@ -110,20 +114,24 @@ impl Work for Run<'_> {
             progress.rules = observed.rules;
             progress.rounds += 1;
             progress.waves += 1;
-            let request = |step| Request { step, node: node.clone(), wave: progress.waves };
-            let wave: Vec<Request> = steps.into_iter().map(request).collect();
+            let request = |steps: &[Step]| Request {
+                steps: steps.to_vec(),
+                node: node.clone(),
+                wave: progress.waves,
+            };
+            let wave: Vec<Request> = batches(&steps).map(request).collect();
             Ok(Next { left: wave.clone(), wave, blocked: Vec::new() })
         })
     }
 
-    fn apply<'a>(
-        &'a self,
-        Request { step, node, .. }: &'a Request,
-    ) -> BoxFuture<'a, Result<Ensure, Failure>> {
+    fn apply<'a>(&'a self, request: &'a Request) -> BoxFuture<'a, Result<Ensure, Failure>> {
         Box::pin(async move {
-            let taken = self.members.perform_step(node, step, self.config).await;
-            taken.map_err(|error| self.classify_failure(&step.to_string(), error))?;
-            Ok(Ensure::Updated)
+            let result = self.members.perform(&request.node, &request.steps, self.config).await;
+            result.map(|()| Ensure::Updated).map_err(|error| {
+                let step = error.failure().and_then(|at| request.steps.get(at.completed as usize));
+                let action = step.map_or_else(|| request.to_string(), Step::to_string);
+                self.classify_failure(&action, error)
+            })
         })
     }
 

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use host::{
     proto::{
         CertificateQuery, ChangeRbacRequest, EtcdPermission, EtcdQuery, FileQuery, ObserveRequest,
-        ReadRbacRequest, ReadRbacResponse, change_rbac_request::Action, etcd_permission,
+        RbacChange, ReadRbacRequest, ReadRbacResponse, etcd_permission, rbac_change::Action,
     },
     rpc,
 };
@@ -133,27 +133,33 @@ impl Members {
         }
     }
 
-    /// Performs a step on the host of `key`. `config` has the passwords.
-    pub(super) async fn perform_step(
+    /// Performs steps in order on the host of `key`. `config` has the passwords.
+    pub(super) async fn perform(
         &self,
         key: &NodeKey,
-        step: &Step,
+        steps: &[Step],
         config: &Config,
     ) -> Result<(), HostError> {
-        let mut request = request(step);
-        request.etcd = self.query(key);
-        if let Step::CreateUser { user, has_password: true } | Step::SetPassword { user } = step {
-            let password = config.password(user).ok_or_else(|| {
-                HostError::refused(
-                    format!("the password of user {user:?} is null during the apply"),
-                    "if it comes from an ephemeral variable, set that variable for the apply too.",
-                )
-            })?;
-            password.clone_into(&mut request.password);
-        }
-        let call = self.hosts.call(key, "ChangeRbac", rpc!(change_rbac, request));
-        call.await.map(drop)
+        let changes = steps.iter().map(|step| {
+            Ok(RbacChange { password: password(step, config)?.to_owned(), ..change(step) })
+        });
+        let changes = changes.collect::<Result<_, HostError>>()?;
+        let request = ChangeRbacRequest { etcd: self.query(key), changes };
+        self.hosts.call(key, "ChangeRbac", rpc!(change_rbac, request)).await.map(drop)
     }
+}
+
+/// Empty if the step sets none.
+fn password<'a>(step: &Step, config: &'a Config) -> Result<&'a str, HostError> {
+    let (Step::CreateUser { user, has_password: true } | Step::SetPassword { user }) = step else {
+        return Ok("");
+    };
+    config.password(user).ok_or_else(|| {
+        HostError::refused(
+            format!("the password of user {user:?} is null during the apply"),
+            "if it comes from an ephemeral variable, set that variable for the apply too.",
+        )
+    })
 }
 
 fn observed(response: ReadRbacResponse) -> Observed {
@@ -185,13 +191,13 @@ pub(crate) fn rules(response: ReadRbacResponse) -> Rules {
     rules.without_root()
 }
 
-/// The request for a step, without its member and password.
-fn request(step: &Step) -> ChangeRbacRequest {
-    let of = |action: Action, user: &str, role: &str| ChangeRbacRequest {
+/// The change for a step, without its password.
+fn change(step: &Step) -> RbacChange {
+    let of = |action: Action, user: &str, role: &str| RbacChange {
         action: action.into(),
         user: user.to_owned(),
         role: role.to_owned(),
-        ..ChangeRbacRequest::default()
+        ..RbacChange::default()
     };
     let on_keys = |action: Action, role: &str, keys: &Keys, access: Access| {
         let access = match access {
@@ -199,7 +205,7 @@ fn request(step: &Step) -> ChangeRbacRequest {
             Access::Write => etcd_permission::Access::Write,
             Access::ReadWrite => etcd_permission::Access::ReadWrite,
         };
-        ChangeRbacRequest {
+        RbacChange {
             permission: Some(EtcdPermission {
                 access: access.into(),
                 key: keys.key.clone(),

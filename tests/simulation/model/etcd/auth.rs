@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use formats::{backup::access, etcd::member::token_key_beside, name::NodeKey, pki::role::Role};
 use node::proto::{
-    ChangeRbacRequest, EtcdPermission, EtcdQuery, EtcdRole, EtcdUser, ReadRbacResponse,
-    change_rbac_request::Action, failure::Kind,
+    EtcdPermission, EtcdQuery, EtcdRole, EtcdUser, RbacChange, ReadRbacResponse, failure::Kind,
+    rbac_change::Action,
 };
 use serde::{Deserialize, Serialize};
 
@@ -84,9 +84,9 @@ impl Rules {
     }
 
     /// `None` if the request names a user or a role that does not exist.
-    fn change(&mut self, request: ChangeRbacRequest) -> Option<()> {
+    fn change(&mut self, request: RbacChange) -> Option<()> {
         let action = request.action();
-        let ChangeRbacRequest { user, role, permission, .. } = request;
+        let RbacChange { user, role, permission, .. } = request;
         match action {
             Action::Enable => {
                 self.users.insert(ROOT.to_owned(), [ROOT.to_owned()].into());
@@ -163,7 +163,7 @@ impl World {
         Ok(())
     }
 
-    pub(crate) fn change_rules(&mut self, via: &NodeKey, request: ChangeRbacRequest) -> CallResult {
+    pub(crate) fn change_rules(&mut self, via: &NodeKey, request: RbacChange) -> CallResult {
         if request.user == ROOT || (request.role == ROOT && request.user.is_empty()) {
             return failed(
                 Kind::InvalidRequest,

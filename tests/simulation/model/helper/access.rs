@@ -25,14 +25,19 @@ pub(super) async fn change_rbac(
     helper: &Helper,
     request: wire::ChangeRbacRequest,
 ) -> Answer<wire::MemberResponse> {
-    helper
-        .on_host(move |world, key| {
-            world.require_connection(key, request.etcd.as_ref())?;
-            world.change_rules(key, request)?;
-            world.database.rules.changes += 1;
-            Ok(wire::MemberResponse { outcome: outcome(true) })
-        })
-        .await
+    // A fault can strike between two changes.
+    for change in request.changes {
+        let query = request.etcd.clone();
+        helper
+            .on_host(move |world, key| {
+                world.require_connection(key, query.as_ref())?;
+                world.change_rules(key, change)?;
+                world.database.rules.changes += 1;
+                Ok(())
+            })
+            .await?;
+    }
+    Ok(tonic::Response::new(wire::MemberResponse { outcome: outcome(true) }))
 }
 
 pub(super) async fn seal_token_key(
