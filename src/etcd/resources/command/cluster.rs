@@ -73,6 +73,18 @@ pub(super) fn select(resources: &[Resource], given: Option<&str>) -> Result<Stri
     }
 }
 
+/// The node that `--node` names, among those of the resource of cluster `name`.
+pub(super) fn node_of<'a>(
+    resource: &'a Resource,
+    name: &str,
+    key: &str,
+) -> Result<&'a NodeConfig, String> {
+    resource.nodes.get(key).ok_or_else(|| {
+        let known = Vec::from_iter(resource.nodes.keys().map(String::as_str)).join(", ");
+        format!("cluster {name} has no node {key} (its nodes: {known})")
+    })
+}
+
 impl Deployment {
     /// Connects only to the hosts of `--host`.
     pub(super) async fn find(

@@ -24,6 +24,14 @@ pub(super) fn helpers() -> Result<HelperSource, Box<dyn Error>> {
     Ok(HELPERS.get().ok_or("this build has no helper")?()?)
 }
 
+/// Refuses a command that reads `what`, which the read-only login does not reveal.
+pub(super) fn require_full_login(what: &str) -> Result<(), String> {
+    if SshConfig::default().is_read_only() {
+        return Err(format!("the read-only login cannot read {what}. Use the full login"));
+    }
+    Ok(())
+}
+
 /// Prepares connections to the hosts of a scope.
 pub(super) fn host_access(
     arguments: &LoginArguments,

@@ -8,12 +8,12 @@ use planner::{
     config::node::NodeConfig, name::NodeKey, observation::facts::Fact, undo::Period, units::count,
 };
 use presentation::logs::Entry;
-use runtime::ssh::SshConfig;
 
 use super::{
     CommandResult,
     arguments::LogsArguments,
-    cluster::{Deployment, related},
+    cluster::{Deployment, node_of, related},
+    login::require_full_login,
     note,
 };
 use crate::{
@@ -39,9 +39,7 @@ pub(super) struct Logs {
 }
 
 pub(super) async fn run(arguments: &LogsArguments) -> CommandResult {
-    if SshConfig::default().is_read_only() {
-        return Err("the read-only login cannot read logs. Use the full login".into());
-    }
+    require_full_login("logs")?;
     let period = Period::parse(&arguments.since, arguments.until.as_deref(), now_ms() / 1000)?;
     let name = arguments.cluster.name.as_deref();
     let Deployment { mut scope, access, name } =
@@ -74,14 +72,8 @@ fn selected_hosts(
     name: &str,
 ) -> Result<Vec<String>, String> {
     let cluster = resources.iter().find(|one| matches!(one.desired, Desired::Cluster(_)));
-    let nodes = cluster.or_else(|| resources.first()).map_or_default(|one| one.nodes.clone());
-    let host = |key: &String| {
-        nodes.get(key).map(|node| node.host.clone()).ok_or_else(|| {
-            let known = Vec::from_iter(nodes.keys().map(String::as_str)).join(", ");
-            format!("cluster {name} has no node {key} (its nodes: {known})")
-        })
-    };
-    keys.iter().map(host).collect()
+    let resource = cluster.or_else(|| resources.first()).ok_or("no cluster was found")?;
+    keys.iter().map(|key| Ok(node_of(resource, name, key)?.host.clone())).collect()
 }
 
 pub(super) fn hosts<'a>(survey: &'a Survey, name: &str) -> Vec<Host<'a>> {

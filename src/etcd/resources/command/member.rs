@@ -18,9 +18,13 @@ use planner::{
     undo::LiveBounds,
     usage::{Counts, Group, Scan},
 };
-use runtime::{diagnostics::chain, ssh::SshConfig};
+use runtime::diagnostics::chain;
 
-use super::{Failure, cluster::Cluster};
+use super::{
+    Failure,
+    cluster::{Cluster, node_of},
+    login::require_full_login,
+};
 use crate::{etcd_cluster::member_query, remote::facts};
 
 /// A message has at most one value beyond its usual size, and `undo` can write 16 MiB.
@@ -49,12 +53,10 @@ pub(super) enum Choice<'a> {
 impl<'a> Member<'a> {
     pub(super) async fn find(cluster: &'a Cluster, choice: Choice<'_>) -> Result<Self, Failure> {
         let Cluster { desired, .. } = cluster;
-        if SshConfig::default().is_read_only() {
-            return Err("the read-only login cannot read keys. Use the full login".into());
-        }
+        require_full_login("keys")?;
         if let Choice::Node(name) = choice {
-            let key = desired.nodes.keys().find(|key| key.as_str() == name);
-            return Ok(Self::of(cluster, key.ok_or_else(|| unknown_node(cluster, name))?).await?);
+            node_of(&cluster.resource, desired.name.as_str(), name)?;
+            return Ok(Self::of(cluster, &NodeKey::parse(name)?).await?);
         }
         let mut members: FuturesUnordered<_> =
             desired.nodes.keys().map(|key| Self::of(cluster, key)).collect();
@@ -175,11 +177,6 @@ impl<'a> Member<'a> {
             subgroups: response.subgroups.into_iter().map(group).collect(),
         })
     }
-}
-
-fn unknown_node(cluster: &Cluster, name: &str) -> String {
-    let keys: Vec<&str> = cluster.desired.nodes.keys().map(NodeKey::as_str).collect();
-    format!("cluster {} has no node {name} (its nodes: {})", cluster.desired.name, keys.join(", "))
 }
 
 async fn retry<T>(scan: impl AsyncFn() -> Result<T, NodeError>) -> Result<T, String> {
