@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::{Error, place, timed};
+use super::{Error, election, place, timed};
 use crate::command::{self, command};
 use crate::containers::{host::Host, lab::Lab};
 use crate::home::{self, Home};
@@ -31,7 +31,7 @@ fn release_archives(archives: &Path) -> Result<[PathBuf; 3], Error> {
     }))
 }
 
-/// Seconds in which a shell script creates a CA and a cluster on new hosts.
+/// Seconds in which a shell script creates a CA and a cluster on new hosts, without the election.
 pub(super) fn creation(home: &Home, members: usize, archives: &Path) -> Result<f64, Error> {
     let (what, lab) = ("a creation by a shell script", place::lab(home, members)?);
     let hosts = lab.hosts();
@@ -42,8 +42,9 @@ pub(super) fn creation(home: &Home, members: usize, archives: &Path) -> Result<f
     let seconds = timed(|| {
         command::output(&mut script).map(drop).map_err(|source| Error::Measure { what, source })
     })?;
+    let election = election::seconds(hosts)?;
     lab.down()?;
-    Ok(seconds)
+    Ok(seconds - election)
 }
 
 /// Seconds of one SSH login.

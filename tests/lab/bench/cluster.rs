@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Instant;
 
-use super::{Error, Figures, Goal, baseline, memory, place};
+use super::{Error, Figures, Goal, baseline, election, memory, place};
 use crate::Host;
 use crate::command::command;
 use crate::home::Home;
@@ -34,7 +34,7 @@ pub(super) fn measure(
     let variables = place::variables(lab.hosts(), archives);
     let place = place::Place::new(home, provider, directory, "clusters.tf", &variables)?;
     let (create, peak) = memory::watched(&provider.binary, || place.apply("create", &[]));
-    let create = create?;
+    let create = create? - election::seconds(lab.hosts())?;
     // The first refresh also closes the journals of the creation.
     let first_plan = place.plan("plan", &[])?;
     let plan = place.plan("plan", &[])?;
@@ -46,9 +46,9 @@ pub(super) fn measure(
     let handshake = handshake(&provider.binary)?;
     lab.down()?;
 
-    let what = "Create a CA and 3 members on clean hosts";
+    let what = "Create a CA and 3 members on clean hosts, without the first election";
     let baseline = ("a parallel shell script with step-ca and TLS", script);
-    figures.seconds(what, Goal::Ratio(1.25), create, Some(baseline));
+    figures.seconds(what, Goal::Ratio(1.1), create, Some(baseline));
     let baseline = ("etcd alone until its first write", alone);
     figures.seconds("Second cluster on the same hosts", Goal::None, second, Some(baseline));
     let baseline = ("tofu plan of nothing and one SSH login", nothing + login);

@@ -39,6 +39,7 @@ variable "desired" {
     next_ca        = optional(bool, false)
     rotates        = optional(bool, false)
     delta_interval = optional(string)
+    users          = optional(number)
 
     quota_backend_bytes  = optional(number, 4294967296)
     dependents_recipient = optional(string)
@@ -119,6 +120,7 @@ resource "etcd_cluster" "first" {
   snapshot_count      = var.desired.snapshot_count
   http_gateway        = var.desired.http_gateway
   renew_trigger       = var.desired.renew_trigger
+  admin_user          = var.desired.users == null ? null : "root"
 
   dynamic "restore" {
     for_each = var.restore[*]
@@ -143,6 +145,13 @@ resource "etcd_cluster" "first" {
       error_message = "etcd cluster ${self.name}: ${self.status}"
     }
   }
+}
+
+resource "etcd_rbac" "first" {
+  count   = var.desired.users == null ? 0 : 1
+  cluster = etcd_cluster.first.cluster
+  roles   = { for i in range(var.desired.users) : "team-${i}" => [{ prefix = "/team-${i}/", access = "readwrite" }] }
+  users   = { for i in range(var.desired.users) : "team-${i}" => ["team-${i}"] }
 }
 
 resource "etcd_cluster" "more" {

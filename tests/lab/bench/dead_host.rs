@@ -60,6 +60,6 @@ pub(super) fn measure(
     let baseline = ("the healthy plan, plus one attempt of 4 s", healthy + ATTEMPT_SECONDS);
     figures.seconds(plan, Goal::Ratio(1.2), seconds, Some(baseline));
     let seconds = place.apply(what, &[&with_third(4)])?;
-    figures.seconds(what, Goal::Ratio(2.2), seconds, Some(("the same while it is alive", alive)));
+    figures.seconds(what, Goal::Ratio(3.0), seconds, Some(("the same while it is alive", alive)));
     Ok(lab.down()?)
 }

@@ -12,27 +12,26 @@ use crate::peers::provider::Provider;
 
 /// A value of `download.delivery`, with the rows of the duration and of the bytes sent.
 struct Case {
-    delivery: &'static str,
+    delivery: Option<&'static str>,
     duration: &'static str,
     sent: &'static str,
 }
 
-const CASES: [Case; 3] = [
-    Case {
-        delivery: "upload",
-        duration: "Create a CA and 3 members, far, `upload`",
-        sent: "Sent with `upload`",
-    },
-    Case {
-        delivery: "relay",
-        duration: "Create a CA and 3 members, far, `relay`",
-        sent: "Sent with `relay`",
-    },
-    Case {
-        delivery: "direct",
-        duration: "Create a CA and 3 members, far, `direct`",
-        sent: "Sent with `direct`",
-    },
+macro_rules! case {
+    ($delivery:expr, $name:literal) => {
+        Case {
+            delivery: $delivery,
+            duration: concat!("Create a CA and 3 members, far, ", $name),
+            sent: concat!("Sent with ", $name),
+        }
+    };
+}
+
+const CASES: [Case; 4] = [
+    case!(Some("direct"), "`direct`"),
+    case!(None, "the default"),
+    case!(Some("relay"), "`relay`"),
+    case!(Some("upload"), "`upload`"),
 ];
 
 pub(super) fn measure(
@@ -41,6 +40,7 @@ pub(super) fn measure(
     archives: &Path,
     figures: &mut Figures,
 ) -> Result<(), Error> {
+    let mut direct = 0.0;
     for case in CASES {
         let lab = place::lab(home, 3)?;
         let link = Link::far();
@@ -53,10 +53,8 @@ pub(super) fn measure(
             .iter()
             .map(|proxy| json!({ "host": proxy.ip(), "port": proxy.port() }))
             .collect();
-        if case.delivery == "direct" {
-            let url = mirror::serve(&lab, archives).map_err(Error::Network)?;
-            variables["download_mirror"] = json!(url);
-        }
+        variables["download_mirror"] =
+            json!(mirror::serve(&lab, archives).map_err(Error::Network)?);
         let directory = lab.directory().join("far");
         let place = place::Place::new(home, provider, directory, "far.tf", &variables)?;
         let create = place.apply("create, far", &[])?;
@@ -64,12 +62,18 @@ pub(super) fn measure(
         let plan = place.plan("plan, far", &[])?;
         lab.down()?;
 
-        let sending = link.sending_time(bytes).as_secs_f64();
-        let floor = Some(("the bytes sent, at 20 Mbit/s", sending));
-        figures.seconds(case.duration, Goal::None, create, floor);
+        if case.delivery == Some("direct") {
+            direct = create;
+        }
+        let (goal, baseline) = if case.delivery.is_none() {
+            (Goal::Ratio(1.8), ("the same with `direct`", direct))
+        } else {
+            (Goal::None, ("the bytes sent, at 20 Mbit/s", link.sending_time(bytes).as_secs_f64()))
+        };
+        figures.seconds(case.duration, goal, create, Some(baseline));
         let megabytes = f64::from(bytes) / 1e6;
         figures.add((case.sent, "MB", megabytes), Goal::None, None);
-        if case.delivery == "upload" {
+        if case.delivery.is_none() {
             figures.seconds("Plan without change, far", Goal::None, plan, None);
         }
     }

@@ -11,10 +11,12 @@ mod commands;
 mod dead_host;
 mod delta;
 mod disk;
+mod election;
 mod far;
 mod figures;
 mod fleet;
 mod image;
+mod inputs;
 mod memory;
 mod place;
 mod processor;
@@ -24,7 +26,9 @@ mod restore;
 mod rotation;
 mod sizes;
 mod talos;
+mod terragrunt;
 mod undo;
+mod users;
 
 use std::{
     io,
@@ -80,6 +84,8 @@ pub enum Error {
     /// An awaited condition did not occur.
     #[error("failed to measure {what}: not within {} s", deadline.as_secs())]
     TooLong { what: &'static str, deadline: Duration },
+    #[error("a member's journal lacks its start or the first election")]
+    NoElection,
     /// The slow link or the mirror could not be started.
     #[error("failed to start the slow link or the mirror")]
     Network(#[source] io::Error),
@@ -111,6 +117,12 @@ pub enum Part {
     DeadHost,
     /// Plans of 10 and 40 clusters on eight hosts.
     Fleet,
+    /// Terragrunt's processor time for 3 and 30 clusters, of etcd and of Talos.
+    Terragrunt,
+    /// `etcd_rbac` with 50 and 500 users.
+    Users,
+    /// `status` with a large state and a large `known_hosts` file.
+    Inputs,
     /// Backups and restores, on dedicated clusters. Needs 31 GB of disk.
     Backups,
     /// A recovery of many small values on new hosts. Needs 24 GB of disk.
@@ -186,6 +198,15 @@ pub fn run(home: &Home, runs: usize, parts: &[Part], is_quick: bool) -> Result<F
         }
         if parts.contains(&Part::Fleet) {
             fleet::measure(home, &provider, &archives, &mut figures)?;
+        }
+        if parts.contains(&Part::Terragrunt) {
+            terragrunt::measure(home, &mut figures)?;
+        }
+        if parts.contains(&Part::Users) {
+            users::measure(home, &provider, &archives, &mut figures)?;
+        }
+        if parts.contains(&Part::Inputs) {
+            inputs::measure(home, &provider, &archives, &mut figures)?;
         }
         if parts.contains(&Part::Sizes) {
             sizes::measure(home, &provider, &archives, &mut figures)?;

@@ -37,6 +37,8 @@ pub(super) struct Place<'a> {
     home: &'a Home,
     provider: &'a Provider,
     directory: PathBuf,
+    /// Where the provider logs at level debug.
+    pub(super) log: Option<PathBuf>,
 }
 
 impl<'a> Place<'a> {
@@ -55,7 +57,7 @@ impl<'a> Place<'a> {
         let path = directory.join("terraform.tfvars.json");
         fs::write(&path, format!("{variables:#}\n"))
             .map_err(|source| Error::File { path, source })?;
-        let place = Self { home, provider, directory };
+        let place = Self { home, provider, directory, log: None };
         place.tofu("init", &["init"])?;
         Ok(place)
     }
@@ -96,6 +98,9 @@ impl<'a> Place<'a> {
         tofu.args(arguments)
             .env("TF_INPUT", "0")
             .env("XDG_CACHE_HOME", self.directory.with_file_name("cache"));
+        if let Some(log) = &self.log {
+            tofu.env("TF_LOG_PROVIDER", "debug").env("TF_LOG_PATH", log);
+        }
         timed(|| {
             command::output(&mut tofu).map(drop).map_err(|source| Error::Measure { what, source })
         })
