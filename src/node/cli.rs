@@ -8,6 +8,7 @@ use std::{
 
 use clap::{CommandFactory as _, Parser, error::ErrorKind};
 use formats::duration;
+use formats::terminal::printable_lines;
 
 use crate::{
     backup, ensure,
@@ -140,7 +141,7 @@ pub fn definition() -> clap::Command {
 }
 
 fn parse_duration(text: &str) -> Result<Duration, String> {
-    let invalid = || format!("it is not a duration such as 30m.{}", duration::spelling(text));
+    let invalid = || "it is not a duration such as 30m.".to_owned();
     duration::milliseconds(text).map(Duration::from_millis).ok_or_else(invalid)
 }
 
@@ -177,7 +178,7 @@ pub fn main() -> ExitCode {
     let command = match read_command(&args) {
         Ok(command) => command,
         Err(error) => {
-            print_error(&format!("{}\n{MORE_HELP}", printable(&error.to_string())));
+            print_error(&format!("{}\n{MORE_HELP}", printable_lines(&error.to_string())));
             return ExitCode::from(USAGE_ERROR);
         }
     };
@@ -244,20 +245,15 @@ async fn record_start(unit: String) -> Result<String, String> {
     }
 }
 
-/// Replaces control characters, because the text may include output from a CA or a service user.
-fn printable(text: &str) -> String {
-    text.replace(|letter: char| letter.is_control() && letter != '\n', " ")
-}
-
 fn finish(result: Result<String, String>) -> ExitCode {
     match result {
         // Ignore a closed pipe, as with `| head`.
         Ok(text) => {
-            let _ = io::stdout().write_all(printable(&text).as_bytes());
+            let _ = io::stdout().write_all(printable_lines(&text).as_bytes());
             ExitCode::SUCCESS
         }
         Err(why) => {
-            print_error(&printable(&why));
+            print_error(&printable_lines(&why));
             ExitCode::FAILURE
         }
     }
@@ -275,7 +271,7 @@ mod tests {
     #[test]
     fn strips_terminal_control_characters() {
         let text = "403 \u{1b}[2J\u{9b}1;1Hrenewed\r\nall is well\n";
-        assert_eq!(printable(text), "403  [2J 1;1Hrenewed \nall is well\n");
+        assert_eq!(printable_lines(text), "403  [2J 1;1Hrenewed \nall is well\n");
     }
 
     fn parse(line: &str) -> Result<Command, ErrorKind> {

@@ -42,6 +42,9 @@ pub(crate) fn from_systemd(text: &str) -> i64 {
 
 /// Parses a time span from `systemctl show` ("1h 2min 3.5s", `format_timespan` in
 /// `src/basic/time-util.c`) into microseconds. Returns `None` for "infinity" and invalid input.
+///
+/// A month of `humantime` is 216 s longer than systemd's, which would shift a timer's next run by
+/// up to 40 minutes, depending on the host's uptime.
 pub(crate) fn span_us(text: &str) -> Option<i64> {
     let mut total: i64 = 0;
     let mut any = false;

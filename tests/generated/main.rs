@@ -49,11 +49,10 @@ fn compare(generated: &str, committed: &str) {
 fn the_plugin_protocol_is_fresh() {
     check(
         configure(),
-        &["tfplugin5.proto", "go-plugin/plugin.proto", "go-plugin/health.proto"],
+        &["tfplugin5.proto", "go-plugin/plugin.proto"],
         &[
             ("tfplugin5", "src/core/plugin/gen/tfplugin5.rs"),
             ("plugin", "src/core/plugin/gen/plugin.rs"),
-            ("grpc.health.v1", "src/core/plugin/gen/health.rs"),
         ],
     );
 }

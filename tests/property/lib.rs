@@ -1,20 +1,19 @@
-//! Seeded property tests.
+//! Property tests with proptest.
 //!
-//! Every run checks the same cases. `PROPERTY_SEED=n` selects others, and `PROPERTY_SCALE=n` checks
-//! n times as many.
+//! Every run checks the same cases. `PROPTEST_RNG_SEED=n` selects others, and `PROPTEST_CASES=n`
+//! sets their number.
 
-mod generator;
 mod mutation;
+mod values;
 
-use std::{
-    env,
-    fmt::Debug,
-    panic::{AssertUnwindSafe, catch_unwind},
+use std::{cell::Cell, fmt::Debug};
+
+pub use mutation::{mutated, mutated_bytes};
+use proptest::{
+    prelude::*,
+    test_runner::{Config, RngSeed, TestRunner, contextualize_config},
 };
-
-pub use generator::Generator;
-
-const DEFAULT_SEED: u64 = 1;
+pub use values::{bytes, hex, line, number, one_of, port, text, word};
 
 /// Asserts that a result is an error whose `Debug` text contains `part`, so that a test cannot pass
 /// on an unrelated failure. `|` separates parts of which any is right.
@@ -25,78 +24,48 @@ pub fn assert_error<T>(result: Result<T, impl Debug>, part: &str) {
     assert!(part.split('|').any(|part| text.contains(part)), "expected {part:?} in {text}");
 }
 
-/// Calls `property`, which fails by panicking, with `cases` generated inputs.
-pub fn check<T: Clone + Debug>(
-    cases: usize,
-    mut generate: impl FnMut(&mut Generator) -> T,
-    mut property: impl FnMut(T),
-) {
-    let seed = setting("PROPERTY_SEED").unwrap_or(DEFAULT_SEED);
-    let scale = setting("PROPERTY_SCALE").unwrap_or(1).max(1);
-    let mut generator = Generator::new(seed);
-    for round in 1..=scale {
-        for _ in 0..cases {
-            let input = generate(&mut generator);
-            let outcome = catch_unwind(AssertUnwindSafe(|| property(input.clone())));
-            assert!(
-                outcome.is_ok(),
-                "the property fails with PROPERTY_SEED={seed} PROPERTY_SCALE={round} for this \
-                 input:\n{input:?}"
-            );
-        }
-    }
+/// Calls `property`, which fails by panicking, with `cases` inputs.
+#[track_caller]
+pub fn check<S: Strategy>(cases: usize, inputs: S, property: impl Fn(S::Value)) {
+    let config = contextualize_config(Config {
+        cases: cases.try_into().expect("a small number"),
+        rng_seed: RngSeed::Fixed(1),
+        failure_persistence: None,
+        ..Config::default()
+    });
+    let result = TestRunner::new(config).run(&inputs, |input| {
+        property(input);
+        Ok(())
+    });
+    result.unwrap_or_else(|error| panic!("the property fails: {error}"));
 }
 
 /// Calls `accepts` with valid `samples` and `cases` mutations of them. It returns whether the
 /// parser accepted the text, and asserts what must hold for the result.
 ///
-/// The first mutations are the empty text, and each sample with a byte order mark and with CRLF.
-pub fn check_mutations(cases: usize, samples: &[&str], mut accepts: impl FnMut(&str) -> bool) {
-    let mut fixed = vec![String::new()];
+/// It also gets the empty text, and each sample with a byte order mark and with CRLF.
+#[track_caller]
+pub fn check_mutations(cases: usize, samples: &[&str], accepts: impl Fn(&str) -> bool) {
+    accepts("");
     for sample in samples {
         assert!(accepts(sample), "this sample is not valid: {sample:?}");
-        fixed.extend([format!("\u{feff}{sample}"), sample.replace('\n', "\r\n")]);
+        accepts(&format!("\u{feff}{sample}"));
+        accepts(&sample.replace('\n', "\r\n"));
     }
-    let mut accepted = 0;
-    check(
-        cases,
-        |random| {
-            let sample = random.pick(samples);
-            fixed.pop().unwrap_or_else(|| random.mutate(sample))
-        },
-        |text| accepted += usize::from(accepts(&text)),
-    );
+    let accepted = Cell::new(0);
+    check(cases, mutated(samples), |text| accepted.update(|n| n + usize::from(accepts(&text))));
+    let accepted = accepted.get();
     assert!(
         accepted > samples.len(),
         "only {accepted} mutations were accepted, so the results were hardly checked"
     );
 }
 
-fn setting(name: &str) -> Option<u64> {
-    let text = env::var(name).ok()?;
-    let number = text.parse();
-    Some(number.unwrap_or_else(|error| panic!("{name} must be a whole number: {error}")))
-}
-
 #[cfg(test)]
 mod tests {
+    use std::panic::catch_unwind;
+
     use super::*;
-
-    #[test]
-    fn the_seed_determines_the_inputs() {
-        let texts = |seed| Generator::new(seed).list(20..=20, |random| random.mutate("a=1"));
-        assert_eq!(texts(1), texts(1));
-        assert_ne!(texts(1), texts(2));
-    }
-
-    #[test]
-    fn a_failure_names_the_seed_and_the_input() {
-        let failure = catch_unwind(|| check(1, |_| "planted", |text| assert_eq!(text, "")));
-        let failure = failure.expect_err("the property is false");
-        let message = failure.downcast_ref::<String>().expect("a message");
-        assert!(message.contains("PROPERTY_SEED="), "{message}");
-        assert!(message.ends_with("\"planted\""), "{message}");
-    }
 
     #[test]
     fn mutations_expose_typical_mistakes_of_parsers() {

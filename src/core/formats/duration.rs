@@ -1,77 +1,29 @@
-//! Durations in Go's syntax: `90s`, `1h30m`, `250ms`.
+//! Durations such as `90s`, `1h 30m` and `365d`.
 
-/// Parses a Go duration into milliseconds. Returns `None` if it is invalid, negative, or finer than
-/// a millisecond.
+/// Returns `None` if the duration is invalid, negative, or finer than a millisecond. `M` is
+/// refused, because it would be a month where minutes are usually meant.
 pub fn milliseconds(text: &str) -> Option<u64> {
-    let mut rest = text;
-    let mut total = 0_u64;
-    if rest.is_empty() {
-        return None;
-    }
-    while !rest.is_empty() {
-        let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
-        let (number, tail) = rest.split_at(digits);
-        let number: u64 = number.parse().ok()?;
-        let letters = tail.bytes().take_while(u8::is_ascii_alphabetic).count();
-        let (unit, tail) = tail.split_at(letters);
-        let factor = match unit {
-            "ms" => 1,
-            "s" => 1_000,
-            "m" => 60_000,
-            "h" => 3_600_000,
-            _ => return None,
-        };
-        total = total.checked_add(number.checked_mul(factor)?)?;
-        rest = tail;
-    }
-    Some(total)
+    let duration = humantime::parse_duration(text).ok().filter(|_| !text.contains('M'))?;
+    let is_whole = duration.subsec_nanos() % 1_000_000 == 0;
+    duration.as_millis().try_into().ok().filter(|_| is_whole)
 }
 
-/// Suggests the valid spelling of a duration that has days, a fraction, spaces or long unit names.
-/// The result is a sentence with a leading space, or is empty for any other text.
-pub fn spelling(text: &str) -> String {
-    let Some(total) =
-        parse_lenient(text).filter(|total| *total > 0 && milliseconds(text).is_none())
-    else {
-        return String::new();
-    };
-    let parts = [
-        (total / 3_600_000, "h"),
-        (total / 60_000 % 60, "m"),
-        (total / 1000 % 60, "s"),
-        (total % 1000, "ms"),
-    ];
-    let parts = parts.iter().filter(|(count, _)| *count > 0);
-    let spelled = parts.map(|(count, unit)| format!("{count}{unit}")).collect::<Vec<_>>().concat();
-    format!(" Write \"{spelled}\": the units are h, m, s and ms, after whole numbers.")
+/// The duration as etcd and step-ca read it, with `h` as the largest unit. A text in that syntax is
+/// unchanged, because files on hosts contain it.
+pub fn go_syntax(text: &str) -> Option<String> {
+    let total = milliseconds(text)?;
+    let mut units = text.split(|character: char| character.is_ascii_digit());
+    if units.all(|unit| ["", "ms", "s", "m", "h"].contains(&unit)) {
+        return Some(text.to_owned());
+    }
+    Some(in_largest_unit(total))
 }
 
-fn parse_lenient(text: &str) -> Option<u64> {
-    let text: String = crate::text::trim_value(text).split_whitespace().collect();
-    let mut rest = text.as_str();
-    let mut total = 0_u64;
-    while !rest.is_empty() {
-        let (number, tail) = rest.split_at(rest.find(char::is_alphabetic)?);
-        let (unit, tail) = tail.split_at(tail.bytes().take_while(u8::is_ascii_alphabetic).count());
-        // "M" may be a month.
-        let unit = if unit == "M" { unit.to_owned() } else { unit.to_lowercase() };
-        let factor: u64 = match unit.as_str() {
-            "ms" => 1,
-            "s" | "sec" | "second" | "seconds" => 1_000,
-            "m" | "min" | "minute" | "minutes" => 60_000,
-            "h" | "hr" | "hour" | "hours" => 3_600_000,
-            "d" | "day" | "days" => 24 * 3_600_000,
-            "w" | "week" | "weeks" => 7 * 24 * 3_600_000,
-            "y" | "year" | "years" => 365 * 24 * 3_600_000,
-            _ => return None,
-        };
-        let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-        let scale = 10_u64.checked_pow(fraction.len().try_into().ok()?)?;
-        let scaled: u64 = format!("{whole}{fraction}").parse().ok()?;
-        total = total.checked_add(scaled.checked_mul(factor)? / scale)?;
-        rest = tail;
-    }
-    Some(total)
+/// Formats milliseconds in Go's syntax, with the largest unit that divides them.
+pub fn in_largest_unit(total: u64) -> String {
+    let mut units = [(3_600_000, "h"), (60_000, "m"), (1000, "s")].into_iter();
+    let (size, unit) = units.find(|(size, _)| total.is_multiple_of(*size)).unwrap_or((1, "ms"));
+    format!("{}{unit}", total / size)
 }
 
 #[cfg(test)]
@@ -79,12 +31,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parses_go_durations() {
+    fn parses_durations() {
         assert_eq!(milliseconds("17520h"), Some(63_072_000_000));
         assert_eq!(milliseconds("1h30m"), Some(5_400_000));
         assert_eq!(milliseconds("250ms"), Some(250));
-        for bad in ["", "5", "h", "-1h", "1.5h", "1d"] {
+        for bad in ["", "5", "h", "-1h", "10M", "1500us"] {
             assert_eq!(milliseconds(bad), None, "{bad}");
+        }
+    }
+
+    #[test]
+    fn converts_only_what_go_would_not_read() {
+        for (text, expected) in [
+            ("60m0s", "60m0s"),
+            ("365d", "8760h"),
+            ("1.5h", "90m"),
+            ("1h 30min", "90m"),
+            ("2 weeks", "336h"),
+            ("24h\n", "24h"),
+        ] {
+            assert_eq!(go_syntax(text).as_deref(), Some(expected));
         }
     }
 }

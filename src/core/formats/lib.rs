@@ -23,6 +23,7 @@ pub mod pki;
 mod properties;
 pub mod report;
 pub mod system_user;
+pub mod terminal;
 pub mod text;
 pub mod timestamp;
 pub mod unit_state;

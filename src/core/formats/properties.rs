@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use property::{Generator, check, check_mutations};
+use property::{check, check_mutations, hex, line, mutated_bytes, number, one_of, word};
+use proptest::{collection::vec, prelude::*};
 
 use crate::{
     backup::{
@@ -18,18 +19,15 @@ use crate::{
 };
 
 /// Unix seconds up to the end of the year 9999.
-fn instant_s(random: &mut Generator) -> i64 {
-    random.between(0..=253_402_300_799)
+fn instant_s() -> impl Strategy<Value = i64> {
+    0..=253_402_300_799_i64
 }
 
 #[test]
 fn text_is_the_same_in_every_encoding_and_line_ending() {
-    let generate = |random: &mut Generator| {
-        let lines = random.list(1..=4, |random| random.word() + random.line().as_str());
-        let mark = random.pick(&["", "\u{feff}"]);
-        (lines, mark, random.pick(&["\n", "\r\n", "\r"]))
-    };
-    check(500, generate, |(lines, mark, ending)| {
+    let lines = vec((word(), line()).prop_map(|(start, rest)| format!("{start}{rest}")), 1..=4);
+    let inputs = (lines, one_of(["", "\u{feff}"]), one_of(["\n", "\r\n", "\r"]));
+    check(500, inputs, |(lines, mark, ending)| {
         let saved = format!("{mark}{}", lines.join(ending));
         let utf16 = |unit: fn(u16) -> [u8; 2]| saved.encode_utf16().flat_map(unit).collect();
         for bytes in [saved.as_bytes().to_vec(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)] {
@@ -42,11 +40,8 @@ fn text_is_the_same_in_every_encoding_and_line_ending() {
 fn any_bytes_decode_to_text_without_crlf_or_byte_order_mark() {
     let samples: [&[u8]; 3] =
         [b"\xef\xbb\xbfa \xc3\xbc\r\nb\r\n", b"\xff\xfea\0\x3d\xd8\0\xde\r\0\n\0", b"\0a\0\r\0b"];
-    let generate = |random: &mut Generator| {
-        let sample = random.pick(&samples);
-        random.mutate_bytes(sample)
-    };
-    check(2000, generate, |bytes| {
+    let inputs = one_of(samples).prop_flat_map(|sample| mutated_bytes(sample.to_vec()));
+    check(2000, inputs, |bytes| {
         let decoded = text::decode(bytes);
         assert!(!decoded.contains("\r\n") && !decoded.starts_with('\u{feff}'));
     });
@@ -66,20 +61,16 @@ fn accepted_names_are_safe_in_paths_and_unit_names() {
 
 #[test]
 fn backup_names_round_trip_and_sort_by_time() {
-    let name = |random: &mut Generator| BackupName {
-        taken_s: instant_s(random),
-        cluster_id: random.hex(16),
-        schedule: random.list(1..=3, Generator::word).join("-"),
+    let name = || {
+        (instant_s(), hex(16), vec(word(), 1..=3)).prop_map(|(taken_s, cluster_id, words)| {
+            BackupName { taken_s, cluster_id, schedule: words.join("-") }
+        })
     };
-    check(
-        500,
-        |random| (name(random), name(random)),
-        |(one, other)| {
-            assert_eq!(one < other, one.snapshot() < other.snapshot());
-            let parsed = [one.snapshot(), one.manifest()].map(|path| BackupName::parse(&path));
-            assert_eq!(parsed, [Some((one.clone(), false)), Some((one, true))]);
-        },
-    );
+    check(500, (name(), name()), |(one, other)| {
+        assert_eq!(one < other, one.snapshot() < other.snapshot());
+        let parsed = [one.snapshot(), one.manifest()].map(|path| BackupName::parse(&path));
+        assert_eq!(parsed, [Some((one.clone(), false)), Some((one, true))]);
+    });
 }
 
 /// Retention deletes by the parsed name, so that name must lead back to the listed file.
@@ -103,20 +94,13 @@ fn an_accepted_backup_or_delta_name_has_one_spelling() {
 
 #[test]
 fn delta_names_round_trip() {
-    let generate = |random: &mut Generator| {
-        let from = random.between(0..=i64::MAX);
-        Entry {
-            at_s: instant_s(random),
-            kind: random.pick(&[EntryKind::Base, EntryKind::Delta]),
-            timeline: Timeline {
-                membership: random.hex(12),
-                epoch: random.pick(&[0, 1, u32::MAX]),
-            },
-            from,
-            to: random.between(from..=i64::MAX),
-        }
-    };
-    check(500, generate, |entry| {
+    let timeline = (hex(12), one_of([0, 1, u32::MAX]))
+        .prop_map(|(membership, epoch)| Timeline { membership, epoch });
+    let kind = one_of([EntryKind::Base, EntryKind::Delta]);
+    let revisions = (0..=i64::MAX).prop_flat_map(|from| (Just(from), from..=i64::MAX));
+    let inputs = (instant_s(), kind, timeline, revisions)
+        .prop_map(|(at_s, kind, timeline, (from, to))| Entry { at_s, kind, timeline, from, to });
+    check(500, inputs, |entry| {
         assert_eq!(Entry::parse(&entry.path()), Some(entry));
     });
 }
@@ -134,7 +118,7 @@ fn a_recovery_target_is_split_off_or_left_in_place() {
 
 #[test]
 fn a_printed_time_is_the_same_instant_for_every_reader() {
-    check(500, instant_s, |at_s| {
+    check(500, instant_s(), |at_s| {
         let printed = rfc3339(at_s * 1000 + 999);
         assert_eq!(RecoveryTarget::time(&printed), Some(RecoveryTarget::Time(at_s)));
         let shifted = printed.replace('Z', ".5+02:00");
@@ -183,8 +167,8 @@ fn an_accepted_manifest_round_trips() {
 
 #[test]
 fn revocation_lists_round_trip_with_either_line_ending() {
-    let generate = |random: &mut Generator| random.list(0..=8, Generator::number);
-    check(500, generate, |serials| {
+    let inputs = vec(number(), 0..=8);
+    check(500, inputs, |serials| {
         let serials: BTreeSet<Serial> = serials.into_iter().map(Serial::from).collect();
         let list = revocation::render(&serials);
         assert_eq!(revocation::parse(&list), serials);

@@ -14,18 +14,11 @@ const BYTE_ORDER_MARK: char = '\u{feff}';
 pub fn decode(bytes: Vec<u8>) -> String {
     let text = match bytes[..] {
         // Without a byte order mark, UTF-16 is detected by the zero byte in its first character.
-        [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => decode_utf16(&bytes, u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => decode_utf16(&bytes, u16::from_be_bytes),
-        _ => String::from_utf8(bytes)
-            .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned()),
+        [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => String::from_utf16le_lossy(&bytes),
+        [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => String::from_utf16be_lossy(&bytes),
+        _ => String::from_utf8_lossy_owned(bytes),
     };
     if text.contains([BYTE_ORDER_MARK, '\r']) { normalize(&text) } else { text }
-}
-
-fn decode_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> String {
-    let (pairs, _) = bytes.as_chunks::<2>();
-    let characters = char::decode_utf16(pairs.iter().copied().map(unit));
-    characters.map(|character| character.unwrap_or(char::REPLACEMENT_CHARACTER)).collect()
 }
 
 /// Text with LF line endings and without byte order marks, which Terraform's `file()` keeps.

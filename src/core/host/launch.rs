@@ -433,7 +433,7 @@ impl Received {
         let secret = launch.sudo_password.map_or("", Secret::expose);
         let pending = String::from_utf8_lossy(&self.pending);
         let all = [&self.output.text(), &*pending, &self.errors.text()].join("\n");
-        text::printable(&all.replace(&self.prompt, ""), &[secret])
+        text::redacted_excerpt(&all.replace(&self.prompt, ""), &[secret])
     }
 }
 

@@ -125,7 +125,7 @@ async fn pump(
             Some(_) => {}
         }
     }
-    let output = errors.printable();
+    let output = errors.excerpt();
     end.send_replace(Some(Ending { exit_status, signal, output }));
     // Needed only if the peer has not closed it. The connection may already be lost.
     let _ = write.close().await;

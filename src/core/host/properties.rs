@@ -2,7 +2,8 @@
 
 use aws_lc_rs::hmac;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use property::{Generator, check, check_mutations};
+use property::{bytes, check, check_mutations, hex, line, mutated, one_of, port, word};
+use proptest::{collection::vec, prelude::*};
 use russh::keys::PublicKey;
 
 use crate::{
@@ -23,7 +24,8 @@ const ENCRYPTED_PEM: &str = include_str!("loopback/keys/ecdsa-aes128.pem");
 /// The verdict on [`KEY`].
 fn verdict(file: &str, host: &str, port: u16) -> Verdict {
     let source = KnownHosts::Text { name: "known_hosts".into(), text: file.into() };
-    let keys = KnownKeys::read(&[source], host, port).expect("a text can be read");
+    let keys = KnownKeys::read(&[source], host, port)
+        .expect("a text can be read");
     keys.check(&PublicKey::from_openssh(KEY).expect("a key"))
 }
 
@@ -35,27 +37,20 @@ fn hashed(name: &str, salt: &[u8]) -> String {
 
 #[test]
 fn every_spelling_of_a_known_host_gives_the_same_verdicts() {
-    let generate = |random: &mut Generator| {
-        let (host, other_port) = (format!("{}.example", random.word()), random.port());
-        let port = random.pick(&[22, other_port]);
+    let address = ("[a-z]{1,8}\\.example", prop_oneof![Just(22), port()]);
+    let before = (one_of(["", "\u{feff}"]), line(), one_of(["\n", "\r\n"]))
+        .prop_map(|(mark, comment, ending)| format!("{mark}# {comment}{ending}"));
+    let inputs = (address, before, bytes(20..=20), 0..5_usize, one_of([" ", "\t", "  "]), line());
+    check(300, inputs, |((host, port), before, salt, spelling, gap, comment)| {
         let name = known_hosts::name(&host, port);
         let patterns = [
             name.to_uppercase(),
             name.replace(".example", ".*"),
             name.replace('.', "?"),
             format!("10.0.0.1,!other,{name}"),
-            hashed(&name, &random.bytes(20..=20)),
+            hashed(&name, &salt),
         ];
-        let before = format!(
-            "{}# {}{}",
-            random.pick(&["", "\u{feff}"]),
-            random.line(),
-            random.pick(&["\n", "\r\n"])
-        );
-        let pattern = random.pick(&patterns) + random.pick(&[" ", "\t", "  "]);
-        (host, port, before, pattern, random.line())
-    };
-    check(300, generate, |(host, port, before, pattern, comment)| {
+        let pattern = format!("{}{gap}", patterns[spelling]);
         let of = |marker: &str, key: &str| {
             let file = format!("{before}{marker}{pattern}{key} {comment}\r\n");
             verdict(&file, &host, port)
@@ -96,17 +91,13 @@ fn an_accepted_host_key_round_trips() {
 #[test]
 fn a_private_key_survives_any_mix_of_mangled_line_breaks() {
     let key = private_key::decode(ENCRYPTED_PEM, Some("invented")).expect("a key");
-    let generate = |random: &mut Generator| {
-        let breaks = ["\n", "\r\n", "\r\n    ", "\\n", "\\r\\n", " ", ""];
-        let quote = random.pick(&["", "\"", "'"]);
-        let mut pem = format!("{}{quote}", random.pick(&["", "\u{feff}", "\n  "]));
-        for line in ENCRYPTED_PEM.lines() {
-            pem.extend([line, random.pick(&breaks)]);
-        }
-        pem.push_str(quote);
-        if random.flag() { STANDARD.encode(pem) } else { pem }
-    };
-    check(20, generate, |pem| {
+    let line_break = one_of(["\n", "\r\n", "\r\n    ", "\\n", "\\r\\n", " ", ""]);
+    let breaks = vec(line_break, ENCRYPTED_PEM.lines().count());
+    let inputs = (one_of(["", "\u{feff}", "\n  "]), one_of(["", "\"", "'"]), breaks, any::<bool>());
+    check(20, inputs, |(start, quote, breaks, is_encoded)| {
+        let body: String = ENCRYPTED_PEM.lines().zip(breaks).flat_map(<[_; 2]>::from).collect();
+        let pem = format!("{start}{quote}{body}{quote}");
+        let pem = if is_encoded { STANDARD.encode(pem) } else { pem };
         let repaired = private_key::decode(&pem, Some("invented")).expect("a key");
         assert_eq!(repaired.public_key(), key.public_key());
     });
@@ -124,8 +115,8 @@ fn a_damaged_encrypted_key_is_never_read_without_its_passphrase() {
 
 #[test]
 fn a_launch_line_is_found_after_any_banner_and_needs_the_nonce() {
-    let generate = |random: &mut Generator| (random.text(), random.hex(32), random.word());
-    check(500, generate, |(banner, nonce, machine)| {
+    let inputs = (property::text(), hex(32), word());
+    check(500, inputs, |(banner, nonce, machine)| {
         let line = format!("{banner}ETCD-NODE-NEED {nonce} {machine}");
         assert_eq!(launch::parse(&line, "another"), None);
         assert_eq!(launch::parse(&line, &nonce), Some(Line::Need { machine }));
@@ -141,12 +132,11 @@ fn a_launch_line_is_found_after_any_banner_and_needs_the_nonce() {
 
 #[test]
 fn remote_output_is_shown_in_one_bounded_line() {
-    let generate = |random: &mut Generator| {
-        let sample = random.mutate("sudo: a Password is: x\r\ntoken=y\n");
-        (sample + random.text().as_str()).repeat(random.pick(&[1, 1, 1, 120]))
-    };
-    check(200, generate, |output| {
-        let printable = text::printable(&output, &["sudo"]);
+    let sample = mutated(&["sudo: a Password is: x\r\ntoken=y\n"]);
+    let inputs = (sample, property::text(), one_of([1, 1, 1, 120]))
+        .prop_map(|(sample, rest, times)| format!("{sample}{rest}").repeat(times));
+    check(200, inputs, |output| {
+        let printable = text::redacted_excerpt(&output, &["sudo"]);
         assert!(printable.len() <= 1024 && !printable.contains("sudo"));
         assert!(!printable.contains(char::is_control));
         assert!(!text::sanitize(&output).contains(char::is_control));
@@ -155,7 +145,7 @@ fn remote_output_is_shown_in_one_bounded_line() {
 
 #[test]
 fn doubled_percent_signs_expand_to_the_original_text() {
-    check(1000, Generator::text, |original| {
+    check(1000, property::text(), |original| {
         let template = format!("{}%h", original.replace('%', "%%"));
         let expanded = expand_tokens(&template, |token| Ok(format!("<{token}>")));
         assert_eq!(expanded, Ok(format!("{original}<h>")));

@@ -100,7 +100,7 @@ impl ProxyProcess {
                 (_, Some(code)) => format!("it exited with code {code}"),
                 (_, None) => "it closed the connection".to_owned(),
             },
-            output: errors.printable(),
+            output: errors.excerpt(),
             // The shell's codes for "not executable" and "not found".
             is_misconfigured: matches!(code, Some(126 | 127)),
             has_timed_out: matches!(error, Error::Timeout { .. }),

@@ -2,6 +2,8 @@
 
 use std::collections::VecDeque;
 
+use formats::terminal::{is_unprintable, printable};
+
 /// The number of output bytes that are kept for display.
 const SHOWN_BYTES: usize = 1024;
 
@@ -28,8 +30,8 @@ impl Tail {
     }
 
     /// The sanitized text.
-    pub(crate) fn printable(&self) -> String {
-        printable(&self.text(), &[])
+    pub(crate) fn excerpt(&self) -> String {
+        redacted_excerpt(&self.text(), &[])
     }
 }
 
@@ -38,7 +40,7 @@ const MAX_STRING_BYTES: usize = 4096;
 
 /// Joins the lines of `text` with " / ", and removes control characters and `secrets`. Also redacts
 /// the value after a word such as "password" and a colon or an equals sign.
-pub(crate) fn printable(text: &str, secrets: &[&str]) -> String {
+pub(crate) fn redacted_excerpt(text: &str, secrets: &[&str]) -> String {
     let mut text = text.to_owned();
     for secret in secrets.iter().filter(|secret| !secret.is_empty()) {
         text = text.replace(secret, "…");
@@ -57,7 +59,7 @@ pub(crate) fn excerpt(text: &str) -> String {
 /// `text` as one line of bounded length without control characters. Returns `None` if it needs no
 /// change, which is the usual case.
 pub(crate) fn sanitize_if_needed(text: &str) -> Option<String> {
-    if text.len() <= MAX_STRING_BYTES && !text.contains(is_control) {
+    if text.len() <= MAX_STRING_BYTES && !text.contains(is_unprintable) {
         return None;
     }
     let end = text.floor_char_boundary(MAX_STRING_BYTES);
@@ -90,21 +92,9 @@ pub fn indented(excerpt: &str) -> String {
 
 fn in_one_line(text: &str, line: impl Fn(&str) -> String) -> String {
     let lines = text.split(['\n', '\r']);
-    let lines: Vec<String> = lines
-        .map(|found| line(&found.replace(is_control, " ")))
-        .filter(|line| !line.is_empty())
-        .collect();
+    let lines: Vec<String> =
+        lines.map(|found| line(&printable(found))).filter(|line| !line.is_empty()).collect();
     lines.join(LINE_SEPARATOR)
-}
-
-/// Whether a character is invisible, or moves, colours or reverses the surrounding text on a
-/// terminal.
-fn is_control(character: char) -> bool {
-    character.is_control()
-        || matches!(character,
-            '\u{ad}' | '\u{61c}' | '\u{180e}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}'
-            | '\u{2060}'..='\u{206f}' | '\u{feff}' | '\u{fff9}'..='\u{fffb}'
-            | '\u{e0000}'..='\u{e007f}')
 }
 
 fn redact(line: &str) -> String {
@@ -144,7 +134,7 @@ mod tests {
     fn output_is_shown_in_one_line_without_secrets() {
         let text = "welcome\x1b[0m\r\n\nmy password is: hunter2\nsudo: a password is \
                     required\ntoken=abc\nxhunter3x\n";
-        let shown = printable(text, &["hunter3"]);
+        let shown = redacted_excerpt(text, &["hunter3"]);
         assert_eq!(
             shown,
             "welcome [0m / my password is: … / sudo: a password is required / token= … / x…x"
@@ -165,7 +155,7 @@ mod tests {
         let mut tail = Tail::default();
         tail.push("ä".repeat(SHOWN_BYTES).as_bytes());
         tail.push(b"the end");
-        let shown = tail.printable();
+        let shown = tail.excerpt();
         assert!(shown.len() <= SHOWN_BYTES + 2 && shown.ends_with("the end"), "{shown}");
     }
 }

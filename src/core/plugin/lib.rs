@@ -47,16 +47,6 @@ pub mod tfplugin5;
 #[path = "gen/plugin.rs"]
 pub mod go_plugin;
 
-#[allow(
-    warnings,
-    clippy::all,
-    clippy::pedantic,
-    reason = "generated from proto/"
-)]
-#[rustfmt::skip]
-#[path = "gen/health.rs"]
-pub mod health;
-
 pub use cli::Cli;
 pub use handshake::is_started_by_core;
 pub use server::{STACK_BYTES, serve};

@@ -23,12 +23,11 @@ use crate::{
         grpc_stdio_server::GrpcStdioServer,
     },
     handshake::{self, Address, Handshake},
-    health::health_server::HealthServer,
     listener::Listener,
     log,
     provider::Provider,
     rpc::{Rpc, Work},
-    services::{Broker, Controller, Healthy, Stdio},
+    services::{Broker, Controller, Stdio},
     tfplugin5::provider_server::ProviderServer,
     tls,
 };
@@ -118,12 +117,14 @@ async fn run(provider: Arc<dyn Provider>, debug: Option<&str>) -> Result<(), Err
         .max_encoding_message_size(MESSAGE_LIMIT);
     let (close, mut closing) = watch::channel(false);
     let closed = closing.clone();
+    let (reporter, health) = tonic_health::server::health_reporter();
+    reporter.set_service_status("plugin", tonic_health::ServingStatus::Serving).await;
     let server = Server::builder()
         .add_service(service)
         .add_service(GrpcControllerServer::new(Controller { shutdown }))
         .add_service(GrpcStdioServer::new(Stdio { closed: closed.clone() }))
         .add_service(GrpcBrokerServer::new(Broker { closed }))
-        .add_service(HealthServer::new(Healthy))
+        .add_service(health)
         .serve_with_incoming_shutdown(listener.connections(tls, clients.clone()), async {
             // The sender lives until this function returns.
             let _ = closing.wait_for(|closing| *closing).await;

@@ -1,4 +1,4 @@
-//! go-plugin's own gRPC services: shutdown, stdio, broker and health.
+//! go-plugin's own gRPC services: shutdown, stdio and broker.
 
 use std::pin::Pin;
 
@@ -6,15 +6,9 @@ use futures::{FutureExt, Stream, StreamExt};
 use tokio::sync::watch;
 use tonic::{Request, Response, Status, Streaming};
 
-use crate::{
-    go_plugin::{
-        ConnInfo, Empty, StdioData, grpc_broker_server::GrpcBroker,
-        grpc_controller_server::GrpcController, grpc_stdio_server::GrpcStdio,
-    },
-    health::{
-        HealthCheckRequest, HealthCheckResponse, health_check_response::ServingStatus,
-        health_server::Health,
-    },
+use crate::go_plugin::{
+    ConnInfo, Empty, StdioData, grpc_broker_server::GrpcBroker,
+    grpc_controller_server::GrpcController, grpc_stdio_server::GrpcStdio,
 };
 
 type ResponseStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
@@ -84,33 +78,5 @@ impl GrpcBroker for Broker {
         let mut offers = request.into_inner();
         let offered = async move { while let Ok(Some(_)) = offers.message().await {} };
         Ok(Response::new(empty_stream(self.closed.clone(), offered)))
-    }
-}
-
-/// Always reports `SERVING`.
-#[derive(Debug)]
-pub(crate) struct Healthy;
-
-#[tonic::async_trait]
-impl Health for Healthy {
-    async fn check(
-        &self,
-        request: Request<HealthCheckRequest>,
-    ) -> Result<Response<HealthCheckResponse>, Status> {
-        match request.into_inner().service.as_str() {
-            "" | "plugin" => {
-                Ok(Response::new(HealthCheckResponse { status: ServingStatus::Serving.into() }))
-            }
-            _ => Err(Status::not_found("unknown service")),
-        }
-    }
-
-    type WatchStream = ResponseStream<HealthCheckResponse>;
-
-    async fn watch(
-        &self,
-        _request: Request<HealthCheckRequest>,
-    ) -> Result<Response<Self::WatchStream>, Status> {
-        Err(Status::unimplemented("watching health is not supported"))
     }
 }

@@ -2,10 +2,11 @@
 
 use std::{
     collections::BTreeMap,
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+    net::{IpAddr, Ipv6Addr, SocketAddr},
 };
 
-use property::{Generator, check, check_mutations};
+use property::{check, check_mutations, hex, line, number, one_of, port, word};
+use proptest::{collection::vec, prelude::*};
 
 use crate::{
     config::{address, duration},
@@ -23,23 +24,26 @@ use crate::{
 #[test]
 fn a_duration_is_the_sum_of_its_parts_unless_that_overflows() {
     let units: [(&str, u128); 4] = [("ms", 1), ("s", 1000), ("m", 60_000), ("h", 3_600_000)];
-    let generate = |random: &mut Generator| {
-        random.list(1..=3, |random| (random.number(), random.pick(&units)))
-    };
-    check(1000, generate, |parts| {
+    let inputs = vec((number(), one_of(units)), 1..=3);
+    check(1000, inputs, |parts| {
         let (mut text, mut sum) = (String::new(), 0);
         for (count, (unit, size)) in parts {
             text.extend([count.to_string().as_str(), unit]);
             sum += u128::from(count) * size;
         }
-        assert_eq!(duration::milliseconds(&text), u64::try_from(sum).ok());
+        // Go's limit is 292 years. Beyond it, a duration may be refused, but is never misread.
+        match duration::milliseconds(&text) {
+            Some(parsed) => assert_eq!(u128::from(parsed), sum),
+            None => assert!(sum > u128::from(i64::MAX.unsigned_abs()) / 1_000_000),
+        }
     });
 }
 
 #[test]
 fn the_canonical_spelling_of_a_duration_keeps_its_length() {
-    check_mutations(1000, &["1h30m", "7200s250ms"], |text| {
-        let Some(milliseconds) = duration::milliseconds(text) else {
+    check_mutations(1000, &["1h30m", "7200s250ms", "1.5 days"], |text| {
+        let fits = |total: &u64| *total <= i64::MAX.unsigned_abs() / 1_000_000;
+        let Some(milliseconds) = duration::milliseconds(text).filter(fits) else {
             return false;
         };
         let spelled = canonical("grpc-keepalive-interval", text);
@@ -52,13 +56,14 @@ fn the_canonical_spelling_of_a_duration_keeps_its_length() {
 
 #[test]
 fn an_address_with_a_port_round_trips() {
-    let generate = |random: &mut Generator| {
-        let bits = (u128::from(random.number()) << 64) | u128::from(random.number());
-        let octets = [(); 4].map(|()| random.byte());
-        let addresses: [IpAddr; 2] = [Ipv4Addr::from(octets).into(), Ipv6Addr::from(bits).into()];
-        SocketAddr::new(random.pick(&addresses), random.port())
-    };
-    check(500, generate, |socket| {
+    let v6 =
+        (number(), number()).prop_map(|(high, low)| (u128::from(high) << 64) | u128::from(low));
+    let address = prop_oneof![
+        any::<[u8; 4]>().prop_map(IpAddr::from),
+        v6.prop_map(|bits| IpAddr::from(Ipv6Addr::from(bits))),
+    ];
+    let inputs = (address, port()).prop_map(SocketAddr::from);
+    check(500, inputs, |socket| {
         let host = socket.ip().to_string();
         assert!(address::is_name(&host));
         let written = address::host_port(&host, socket.port());
@@ -92,21 +97,21 @@ fn a_version_round_trips() {
 
 #[test]
 fn every_format_of_a_checksum_file_lists_the_same_checksum() {
-    let generate = |random: &mut Generator| {
-        let (sha256, name) = (random.hex(64), format!("{} (1).tar.gz", random.word()));
-        let path = format!("{}{name}", random.pick(&["", "./", "/srv/é/", "C:\\a\\"]));
-        let lines = [
+    let directory = one_of(["", "./", "/srv/é/", "C:\\a\\"]);
+    let inputs = ([hex(64), hex(64)], word(), directory, line(), 0..5_usize, any::<bool>());
+    check(500, inputs, |([sha256, other], stem, directory, comment, format, has_crlf)| {
+        let name = format!("{stem} (1).tar.gz");
+        let path = format!("{directory}{name}");
+        let formats = [
             format!("{sha256}  {path}"),
             format!("\\{sha256} *{path}"),
             format!("  {}\t{path} ", sha256.to_uppercase()),
             format!("SHA256 ({path}) = {sha256}"),
             format!("SHA2-256({path})= {sha256}"),
         ];
-        let other = format!("{}  {name}.sig", random.hex(64));
-        let lines = [format!("# {}", random.line()), other, random.pick(&lines)];
-        (lines.join(random.pick(&["\n", "\r\n\r\n"])), name, sha256)
-    };
-    check(500, generate, |(file, name, sha256)| {
+        let lines =
+            [format!("# {comment}"), format!("{other}  {name}.sig"), formats[format].clone()];
+        let file = lines.join(if has_crlf { "\r\n\r\n" } else { "\n" });
         assert!(Archives::trusting(&file).is_ok());
         assert_eq!(checksums::listed(&file, &name), Some(sha256));
     });
@@ -128,11 +133,9 @@ fn a_damaged_checksum_file_yields_only_a_whole_checksum_that_it_contains() {
 
 #[test]
 fn flags_variables_and_yaml_give_the_same_options() {
-    let generate = |random: &mut Generator| {
-        let directory = format!("/{}{}", random.line(), random.word());
-        (directory, random.number(), random.flag())
-    };
-    check(300, generate, |(directory, quota, is_joined)| {
+    let directory = (line(), word()).prop_map(|(start, end)| format!("/{start}{end}"));
+    let inputs = (directory, number(), any::<bool>());
+    check(300, inputs, |(directory, quota, is_joined)| {
         let options = [("data-dir", directory.clone()), ("quota-backend-bytes", quota.to_string())];
         let [mut by_flags, mut by_variables, mut by_file] = [(); 3].map(|()| Process::default());
         by_flags.arguments.push("etcd".to_owned());

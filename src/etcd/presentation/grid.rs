@@ -1,5 +1,6 @@
 //! Aligns cells in columns for a terminal.
 
+use comfy_table::{Attribute, Color, Table, presets::NOTHING};
 use planner::etcd_status::Health;
 
 use crate::tables::Cell;
@@ -13,41 +14,29 @@ pub enum Style {
     Color,
 }
 
-const COLUMN_GAP: usize = 2;
-
 pub(crate) fn grid(rows: &[Vec<Cell>], style: Style) -> String {
-    let width = |cell: &Cell| render(cell, Style::Plain).chars().count();
-    let column_width = |column: usize| {
-        let cells = rows.iter().filter_map(|row| row.get(column));
-        cells.map(width).max().unwrap_or_default()
-    };
-    let columns = rows.iter().map(Vec::len).max().unwrap_or_default();
-    let widths: Vec<usize> = (0..columns).map(column_width).collect();
-    let mut text = String::new();
-    for row in rows {
-        let mut line = String::new();
-        for (cell, column_width) in row.iter().zip(&widths) {
-            line.push_str(&render(cell, style));
-            line.push_str(&" ".repeat(column_width + COLUMN_GAP - width(cell)));
-        }
-        text.push_str(line.trim_end());
-        text.push('\n');
+    let mut table = Table::new();
+    table.load_style(NOTHING).force_no_tty().style_text_only();
+    if style == Style::Color {
+        table.enforce_styling();
     }
-    text
+    table.add_rows(rows.iter().map(|row| row.iter().map(cell)));
+    for column in table.column_iter_mut() {
+        column.set_padding((0, 2));
+    }
+    table.lines().map(|line| line.trim_end().to_owned() + "\n").collect()
 }
 
-fn render(cell: &Cell, style: Style) -> String {
-    match (cell, style) {
-        (Cell::Text(text), _) => text.clone(),
-        (Cell::Health(health), Style::Plain) => health.to_string(),
-        (Cell::Health(health), Style::Color) => {
-            let color = match health {
-                Health::Ready => "32",
-                Health::Warning => "33",
-                Health::Unknown => "35",
-                Health::Critical => "1;31",
-            };
-            format!("\x1b[{color}m{health}\x1b[0m")
-        }
+fn cell(cell: &Cell) -> comfy_table::Cell {
+    let health = match cell {
+        Cell::Text(text) => return text.into(),
+        Cell::Health(health) => health,
+    };
+    let cell = comfy_table::Cell::new(health);
+    match health {
+        Health::Ready => cell.fg(Color::DarkGreen),
+        Health::Warning => cell.fg(Color::DarkYellow),
+        Health::Unknown => cell.fg(Color::DarkMagenta),
+        Health::Critical => cell.fg(Color::DarkRed).add_attribute(Attribute::Bold),
     }
 }

@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use backon::Retryable as _;
 use formats::{
     backup::{Job, RECORD_FORMAT, Record, Secrets, delta::Progress, log_file},
     name::Name,
@@ -149,14 +150,12 @@ pub(super) async fn call(secrets: &Secrets, url: Option<&String>) -> Option<Stri
             Ok(client) => client,
             Err(error) => return Some(error.to_string()),
         };
-    let mut why = String::new();
-    for pause in std::iter::once(Duration::ZERO).chain(RETRY_DELAYS) {
-        tokio::time::sleep(pause).await;
+    let get = || async {
         match client.get(url).timeout(Duration::from_secs(20)).send().await {
-            Ok(answer) if answer.status().is_success() => return None,
-            Ok(answer) => why = format!("the server returned {}", answer.status()),
-            Err(error) => why = crate::failure::chain(&error.without_url()),
+            Ok(answer) if answer.status().is_success() => Ok(()),
+            Ok(answer) => Err(format!("the server returned {}", answer.status())),
+            Err(error) => Err(crate::failure::chain(&error.without_url())),
         }
-    }
-    Some(why)
+    };
+    get.retry(RETRY_DELAYS.into_iter()).await.err()
 }

@@ -36,7 +36,7 @@ impl Lines {
     /// Flushes the buffered text as a line.
     pub(super) fn end(&mut self, each: &mut impl FnMut(String)) {
         let bytes = std::mem::take(&mut self.rest);
-        let line = printable(&String::from_utf8_lossy(&bytes));
+        let line = without_escapes(&String::from_utf8_lossy(&bytes));
         if line.is_empty() {
             return;
         }
@@ -50,7 +50,7 @@ impl Lines {
 }
 
 /// Strips control characters and terminal escape sequences (ECMA-48, 5.4).
-fn printable(text: &str) -> String {
+fn without_escapes(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut rest = text.chars().peekable();
     while let Some(character) = rest.next() {
@@ -59,7 +59,7 @@ fn printable(text: &str) -> String {
                 while rest.next_if(|next| !('\x40'..='\x7e').contains(next)).is_some() {}
                 rest.next();
             }
-        } else if !character.is_control() {
+        } else if !formats::terminal::is_unprintable(character) {
             out.push(character);
         } else if character == '\t' {
             out.push(' ');

@@ -74,7 +74,7 @@ fn holders(own: &[SocketAddr], own_unit: &str, is_active: bool) -> Vec<(String, 
     }
     let mut holders: Vec<(String, SocketAddr)> = Vec::new();
     for (address, socket) in listeners {
-        let (process, unit) = port::holder(&socket);
+        let (process, unit) = port::holder(socket);
         let service = if unit.is_empty() { process } else { unit };
         let is_listed = holders.iter().any(|(other, _)| *other == service);
         if !service.is_empty() && service != own_unit && !is_listed {

@@ -8,6 +8,8 @@ use std::{
     path::Path,
 };
 
+use procfs::process::{Process, all_processes};
+
 use super::v2_keys;
 use crate::{
     failure::Failed,
@@ -16,7 +18,7 @@ use crate::{
     state::ledger::{Ledger, Ownership},
     system::{
         account,
-        port::unit_of,
+        port::{name_of, unit_of},
         unit::{self, unit_file},
     },
     takeover::jobs,
@@ -78,21 +80,18 @@ fn stopped(root: &Root, unit: String) -> Option<EtcdProcess> {
 
 /// All running etcd processes.
 fn processes(root: &Root) -> Vec<EtcdProcess> {
-    let processes = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let found = processes.filter_map(|entry| {
-        let pid = entry.file_name().to_str()?.parse().ok()?;
-        process(root, pid, &entry.path())
-    });
-    found.collect()
+    let processes = all_processes().into_iter().flatten().flatten();
+    processes.filter_map(|found| process(root, &found)).collect()
 }
 
-fn process(root: &Root, pid: u32, place: &Path) -> Option<EtcdProcess> {
-    let text = |name: &str| fs::read_to_string(place.join(name)).unwrap_or_default();
-    let executable = fs::read_link(place.join("exe")).unwrap_or_default();
+fn process(root: &Root, process: &Process) -> Option<EtcdProcess> {
+    let pid = u32::try_from(process.pid).ok()?;
+    let place = &Path::new("/proc").join(pid.to_string());
+    let executable = process.exe().unwrap_or_default();
     // Check both names: etcd may be started through a versioned link, or be a renamed binary that
     // calls itself etcd.
     let name = executable.file_name().and_then(OsStr::to_str);
-    let is_etcd = matches!(name, Some("etcd" | "etcd (deleted)")) || text("comm").trim() == "etcd";
+    let is_etcd = matches!(name, Some("etcd" | "etcd (deleted)")) || name_of(process) == "etcd";
     if !is_etcd {
         return None;
     }
@@ -108,8 +107,8 @@ fn process(root: &Root, pid: u32, place: &Path) -> Option<EtcdProcess> {
     } else {
         None
     };
-    let user = fs::metadata(place).map(|found| found.uid());
-    let unit = unit_of(&text("cgroup"));
+    let user = process.uid();
+    let unit = unit_of(process);
     Some(EtcdProcess {
         pid,
         unit: if is_contained || is_dedicated(&unit, pid) { unit } else { String::new() },

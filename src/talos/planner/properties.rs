@@ -1,6 +1,7 @@
 //! Property tests of the parsers of schematics, import IDs, versions and factory URLs.
 
-use property::{Generator, check, check_mutations};
+use property::{check, check_mutations, number, text};
+use proptest::prelude::*;
 
 use super::{FactoryUrl, ImportedFile, Overlay, Schematic, TalosVersion, Value};
 
@@ -42,8 +43,8 @@ fn a_damaged_schematic_has_an_id_or_errors_with_positions() {
 /// for them either.
 #[test]
 fn any_string_without_line_feeds_round_trips_as_key_and_value() {
-    let generate = |random: &mut Generator| random.text().replace(['\n', '\u{2028}'], "");
-    check(1000, generate, |text| {
+    let inputs = text().prop_map(|text| text.replace(['\n', '\u{2028}'], ""));
+    check(1000, inputs, |text| {
         let schematic = Schematic {
             overlay: Overlay {
                 options: vec![(text.clone(), Value::Text(text.clone()))],
@@ -58,7 +59,7 @@ fn any_string_without_line_feeds_round_trips_as_key_and_value() {
 
 #[test]
 fn an_integer_is_the_same_in_every_base() {
-    check(200, Generator::number, |size| {
+    check(200, number(), |size| {
         for text in [
             format!("{size}_"),
             format!("{size:#x}"),

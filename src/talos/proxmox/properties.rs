@@ -1,6 +1,6 @@
 //! Property tests of the parsers of task IDs, fingerprints and file names.
 
-use property::{Generator, check, check_mutations};
+use property::{check, check_mutations, mutated};
 
 use crate::{ContentKind, Fingerprint, Upid, check_file_name, normalise_file_name};
 
@@ -38,8 +38,8 @@ fn every_spelling_of_a_fingerprint_has_the_same_digits() {
 
 #[test]
 fn a_normalised_file_name_is_stable_and_has_no_directory() {
-    let generate = |random: &mut Generator| random.mutate("../images\\talos v1.11.5.iso");
-    check(1000, generate, |name| {
+    let inputs = mutated(&["../images\\talos v1.11.5.iso"]);
+    check(1000, inputs, |name| {
         let kept = normalise_file_name(&name);
         assert!(kept.is_ascii() && !kept.contains(['/', '\\']));
         assert_eq!(normalise_file_name(&kept), kept);

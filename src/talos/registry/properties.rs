@@ -1,6 +1,7 @@
 //! Property tests of the parsers of image references and HTTP headers.
 
-use property::{Generator, check, check_mutations};
+use property::{bytes, check, check_mutations, one_of, text, word};
+use proptest::{collection::vec, option, prelude::*};
 
 use crate::{
     Digest, Reference,
@@ -11,16 +12,12 @@ use crate::{
 
 #[test]
 fn a_reference_is_split_into_the_parts_it_was_built_from() {
-    let generate = |random: &mut Generator| {
-        let host = random.pick(&["ghcr.io", "localhost", "10.0.0.9:5000", "[::1]:5000"]);
-        let separator = random.pick(&["/", ".", "_", "__", "-", "---"]);
-        let name = random.list(1..=4, Generator::word).join(separator);
-        let tag = format!("v{}", random.string("aZ09_.-", 0..=127));
-        let digest = Digest::of(&random.bytes(0..=4));
-        let (tag, digest) = (random.flag().then_some(tag), random.flag().then_some(digest));
-        (host, name, tag, digest)
-    };
-    check(500, generate, |(host, name, tag, digest)| {
+    let host = one_of(["ghcr.io", "localhost", "10.0.0.9:5000", "[::1]:5000"]);
+    let name = (vec(word(), 1..=4), one_of(["/", ".", "_", "__", "-", "---"]))
+        .prop_map(|(words, separator)| words.join(separator));
+    let digest = bytes(0..=4).prop_map(|content| Digest::of(&content));
+    let inputs = (host, name, option::of("v[aZ09_.-]{0,127}"), option::of(digest));
+    check(500, inputs, |(host, name, tag, digest)| {
         let text = format!(
             "{host}/{name}{}{}",
             tag.as_ref().map_or_else(String::new, |tag| format!(":{tag}")),
@@ -54,25 +51,22 @@ fn an_accepted_reference_round_trips_and_adds_nothing_to_the_url() {
 #[test]
 fn every_spelling_of_a_challenge_gives_the_same_parameters() {
     let quoted = |text: &str| format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""));
-    let generate = |random: &mut Generator| {
-        let (realm, service) = (random.text(), random.word());
-        let equals = random.pick(&["=", " = ", "\t="]);
+    let spelling = (
+        one_of(["=", " = ", "\t="]),
+        one_of(["Bearer", "bearer", "BEARER"]),
+        one_of([",", ", ", " ,\t"]),
+        0..3_usize,
+    );
+    let inputs = ([text(), text(), text()], word(), spelling);
+    check(1000, inputs, |([realm, scope, basic], service, (equals, scheme, comma, rotation))| {
         let mut parameters = [
             format!("realm{equals}{}", quoted(&realm)),
-            format!("scope{equals}{}", quoted(&random.text())),
+            format!("scope{equals}{}", quoted(&scope)),
             format!("Service{equals}{service}"),
         ];
-        parameters.rotate_left(random.below(3));
-        let header = format!(
-            "Basic realm={}, {} {}",
-            quoted(&random.text()),
-            random.pick(&["Bearer", "bearer", "BEARER"]),
-            parameters.join(random.pick(&[",", ", ", " ,\t"]))
-        );
-        (header, realm, Some(service))
-    };
-    check(1000, generate, |(header, realm, service)| {
-        let bearer = Challenge::Bearer { realm, service };
+        parameters.rotate_left(rotation);
+        let header = format!("Basic realm={}, {scheme} {}", quoted(&basic), parameters.join(comma));
+        let bearer = Challenge::Bearer { realm, service: Some(service) };
         assert_eq!(challenges(&header), [Challenge::Basic, bearer]);
     });
 }

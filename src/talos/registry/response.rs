@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use formats::terminal::printable;
 use reqwest::{
     Response, StatusCode,
     header::{DATE, HeaderMap, RETRY_AFTER},
@@ -82,11 +83,7 @@ impl ErrorBody {
 
 /// Truncates `text` to one line of printable characters.
 fn one_line(text: &str) -> String {
-    let mut line: String = text
-        .chars()
-        .map(|character| if character.is_control() { ' ' } else { character })
-        .take(MAX_QUOTED_CHARS)
-        .collect();
+    let mut line: String = printable(text).chars().take(MAX_QUOTED_CHARS).collect();
     if text.chars().count() > MAX_QUOTED_CHARS {
         line.push('…');
     }

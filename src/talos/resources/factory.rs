@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use backon::{ExponentialBuilder, Retryable as _};
 use host::Secret;
 use reqwest::{Method, RequestBuilder, Response, StatusCode};
 use runtime::progress::Progress;
@@ -213,9 +214,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// The read timeout of an image download. The factory first builds the image, for up to 20 minutes
 /// (v1.0.3, `internal/asset/builder.go`).
 const BUILD_TIMEOUT: Duration = Duration::from_mins(21);
-const MAX_ATTEMPTS: u32 = 4;
-/// The backoff doubles after each attempt.
-const INITIAL_BACKOFF: Duration = Duration::from_millis(250);
+const BACKOFF: ExponentialBuilder =
+    ExponentialBuilder::new().with_min_delay(Duration::from_millis(250)).with_max_times(3);
 /// How much of an error response is quoted.
 const MAX_ERROR_BYTES: usize = 500;
 /// The size limit of a JSON response. A factory's lists have some tens of kilobytes.
@@ -290,21 +290,11 @@ impl Factory {
         to: Keep<'_>,
         progress: &Progress,
     ) -> Result<Fetched, Error> {
-        let mut pause = INITIAL_BACKOFF;
-        let mut attempt = 1;
-        loop {
-            match self.fetch_once(path, to, progress).await {
-                Err(error) if error.is_transient() && attempt < MAX_ATTEMPTS => {
-                    tracing::warn!(
-                        attempt = attempt, error = %error, "retrying the image download"
-                    );
-                    tokio::time::sleep(pause).await;
-                    attempt += 1;
-                    pause *= 2;
-                }
-                result => return result,
-            }
-        }
+        (|| self.fetch_once(path, to, progress))
+            .retry(BACKOFF)
+            .when(Error::is_transient)
+            .notify(|error, _| tracing::warn!(%error, "retrying the image download"))
+            .await
     }
 
     async fn fetch_once(
@@ -343,21 +333,11 @@ impl Factory {
         path: &str,
         body: Option<&str>,
     ) -> Result<(String, Response), Error> {
-        let mut pause = INITIAL_BACKOFF;
-        let mut attempt = 1;
-        loop {
-            match self.send(method.clone(), path, body, Some(REQUEST_TIMEOUT)).await {
-                Err(error) if error.is_transient() && attempt < MAX_ATTEMPTS => {
-                    tracing::debug!(
-                        attempt = attempt, error = %error, "retrying the factory request"
-                    );
-                    tokio::time::sleep(pause).await;
-                    attempt += 1;
-                    pause *= 2;
-                }
-                result => return result,
-            }
-        }
+        (|| self.send(method.clone(), path, body, Some(REQUEST_TIMEOUT)))
+            .retry(BACKOFF)
+            .when(Error::is_transient)
+            .notify(|error, _| tracing::debug!(%error, "retrying the factory request"))
+            .await
     }
 
     async fn send(

@@ -18,8 +18,8 @@ use crate::runner::workspace;
 /// Variables that control tests, and are therefore passed into the root.
 const PASSED_ON: [&str; 7] = [
     "FREEZE",
-    "PROPERTY_SCALE",
-    "PROPERTY_SEED",
+    "PROPTEST_CASES",
+    "PROPTEST_RNG_SEED",
     "RUST_BACKTRACE",
     "SIMULATION_RUNS",
     "SIMULATION_SEED",

@@ -15,7 +15,7 @@ const TIMEOUT: Duration = Duration::from_mins(25);
 /// the lowest priority.
 const SOAK_TIMEOUT: Duration = Duration::from_hours(3);
 /// Each of these makes a test as long as the developer wants, so it lifts the limit.
-const LENGTHS: [&str; 3] = ["PROPERTY_SCALE", "SIMULATION_RUNS", "SOAK_MINUTES"];
+const LENGTHS: [&str; 3] = ["PROPTEST_CASES", "SIMULATION_RUNS", "SOAK_MINUTES"];
 
 /// One of several disjoint parts of the tests. A test's name alone decides its part, so all
 /// machines agree.

@@ -10,10 +10,10 @@ use tf_plugin::{
     go_plugin::{
         ConnInfo, grpc_broker_client::GrpcBrokerClient, grpc_stdio_client::GrpcStdioClient,
     },
-    health::{HealthCheckRequest, health_client::HealthClient},
     tfplugin5 as wire,
 };
 use tokio_stream::StreamExt;
+use tonic_health::pb::{HealthCheckRequest, health_client::HealthClient};
 
 use crate::sample::{configure, running, start, thing};
 

@@ -67,14 +67,9 @@ async fn hosts() {
 
 #[tokio::test]
 async fn durations() {
-    let variants = [
-        ("365d", "Write \"8760h\""),
-        ("1.5h", "Write \"1h30m\""),
-        ("1h 30min", "Write \"1h30m\""),
-        ("2 Weeks", "Write \"336h\""),
-        ("24h\n", "Write \"24h\""),
-    ];
+    let variants = ["1d", "1 day", "23.5h 30min", "24h\n"].map(|text| (text, ""));
     expect(&[Kind::Duration], "24h", &variants).await;
+    expect(&[Kind::Duration], "10m", &[("10M", "10M|interval")]).await;
 }
 
 #[tokio::test]

@@ -133,7 +133,7 @@ fn invalid() -> Vec<(&'static str, Json)> {
         ),
         each(
             "etcd_step_ca",
-            json!({ "name": "A b", "port": 0, "max_lifetime": "1y", "parent_root": "/a.pem" }),
+            json!({ "name": "A b", "port": 0, "max_lifetime": "long", "parent_root": "/a.pem" }),
         ),
         each(
             "etcd_client_certificate",

@@ -6,6 +6,7 @@
 
 use std::fmt;
 
+use crate::terminal::printable;
 const PREFIX: &str = "# member certificate: ";
 
 /// A certificate that identifies a member by itself.
@@ -34,6 +35,6 @@ impl fmt::Display for Pin {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (Self::Fingerprint(value) | Self::File(value)) = self;
         // A host supplied the value, and a line break in it could add a root.
-        writeln!(formatter, "{PREFIX}{}", value.replace(char::is_control, " "))
+        writeln!(formatter, "{PREFIX}{}", printable(value))
     }
 }

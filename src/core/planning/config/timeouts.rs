@@ -4,7 +4,7 @@ use std::{fmt, time::Duration};
 
 use model::{Attr, AttributeName, Diagnostics, Model};
 
-use super::duration::{milliseconds, spelling};
+use super::duration::milliseconds;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {
@@ -86,10 +86,8 @@ impl Timeouts {
             if let Some(text) =
                 self.configured(operation).filter(|text| positive_duration(text).is_none())
             {
-                let cause = format!(
-                    "\"{text}\" is not a duration such as \"{minutes}m\" or \"90s\".{}",
-                    spelling(text)
-                );
+                let cause =
+                    format!("\"{text}\" is not a duration such as \"{minutes}m\" or \"90s\".");
                 diagnostics.error(Self::TIMEOUTS.member(name), "Invalid timeout", cause);
             }
         }

@@ -1,6 +1,7 @@
 //! Property tests of the parser of `ssh -G` output.
 
-use property::{Generator, check, check_mutations};
+use property::{check, check_mutations, one_of, port};
+use proptest::{collection::vec, option, prelude::*};
 
 use super::openssh::{HostConfig, Query};
 
@@ -10,11 +11,9 @@ fn query(host: &str, user: Option<String>, port: Option<u16>) -> Query {
 
 #[test]
 fn jump_hosts_are_split_into_the_parts_they_were_built_from() {
-    let hop = |random: &mut Generator| {
-        let host = random.pick(&["bastion.example", "10.0.0.1", "fd00::1"]);
-        let user = random.flag().then(|| random.word() + "@corp");
-        query(host, user, random.flag().then(|| random.port()))
-    };
+    let host = one_of(["bastion.example", "10.0.0.1", "fd00::1"]);
+    let hop = (host, option::of("[a-z]{1,8}@corp"), option::of(port()))
+        .prop_map(|(host, user, port)| query(host, user, port));
     let spell = |hop: &Query| {
         let user = hop.user.as_ref().map(|user| format!("{user}@"));
         let address = match hop.port {
@@ -24,17 +23,12 @@ fn jump_hosts_are_split_into_the_parts_they_were_built_from() {
         };
         format!("{}{address}", user.unwrap_or_default())
     };
-    check(
-        500,
-        |random| random.list(1..=3, hop),
-        |hops| {
-            let spelled: Vec<String> = hops.iter().map(spell).collect();
-            let output = format!("proxyjump {}\r\n", spelled.join(","));
-            let config =
-                HostConfig::parse(&output, &query("db1", None, None), &|_| Ok(String::new()));
-            assert_eq!(config.map(|config| config.jump_hosts), Ok(hops));
-        },
-    );
+    check(500, vec(hop, 1..=3), |hops| {
+        let spelled: Vec<String> = hops.iter().map(spell).collect();
+        let output = format!("proxyjump {}\r\n", spelled.join(","));
+        let config = HostConfig::parse(&output, &query("db1", None, None), &|_| Ok(String::new()));
+        assert_eq!(config.map(|config| config.jump_hosts), Ok(hops));
+    });
 }
 
 #[test]

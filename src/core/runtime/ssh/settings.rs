@@ -11,12 +11,7 @@ use std::{env, path::PathBuf, sync::Arc, time::Duration};
 use formats::text::{line, trim_value};
 use host::{Bastion, HostKey, Identity, KnownHosts, Profile, Secret, SshTarget};
 use model::{Attr, AttributeName, Diagnostic, Diagnostics, Path};
-use planning::config::{
-    address,
-    duration::{self, milliseconds},
-    node::NodeConfig,
-    secret::check_password,
-};
+use planning::config::{address, duration::milliseconds, node::NodeConfig, secret::check_password};
 
 use super::{
     config::{Connection, JumpHostConfig, LoginConfig, SshConfig},
@@ -79,10 +74,7 @@ impl Settings {
         let connect_timeout = block.connect_timeout.as_deref().and_then(|text| {
             let limit = milliseconds(text).filter(|limit| *limit > 0);
             if limit.is_none() {
-                let detail = format!(
-                    "\"{text}\" is not a duration such as \"10s\".{}",
-                    duration::spelling(text)
-                );
+                let detail = format!("\"{text}\" is not a duration such as \"10s\".");
                 error(Connection::CONNECT_TIMEOUT, "Invalid timeout", detail);
             }
             limit.map(Duration::from_millis)

@@ -184,7 +184,7 @@ fn is_torn(offset: u64, bytes: &[u8]) -> bool {
 mod tests {
     use std::io::{Seek as _, Write as _};
 
-    use property::{assert_error, check};
+    use property::{assert_error, check, mutated_bytes};
 
     use super::*;
 
@@ -255,10 +255,8 @@ mod tests {
     #[test]
     fn a_damaged_log_commits_no_entry_that_it_lacks() {
         let log = segment(&[state(2, 7), entry(2, 8), entry(2, 9)]);
-        check(
-            200,
-            |random| random.mutate_bytes(&log),
-            |bytes| assert!(committed(&bytes, 8).unwrap_or_default() <= 9),
-        );
+        check(200, mutated_bytes(log), |bytes| {
+            assert!(committed(&bytes, 8).unwrap_or_default() <= 9);
+        });
     }
 }

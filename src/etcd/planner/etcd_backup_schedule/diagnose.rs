@@ -19,6 +19,7 @@ use crate::{
     observation::observed::Observed,
     problem::{Action, Problem, ProblemKind},
 };
+use formats::terminal::printable;
 
 pub(super) fn diagnose(desired: &Desired, observed: &Observed) -> Diagnosis {
     let mut problems = drift(desired, observed);
@@ -47,7 +48,7 @@ fn other_than_drift(desired: &Desired, observed: &Observed) -> Vec<Problem> {
         let node = desired.label(key);
         // The warnings are joined, because the CLI shows only the first of several with the same
         // summary.
-        let text = record.warnings.join(" ").replace(char::is_control, " ");
+        let text = printable(&record.warnings.join(" "));
         if !text.is_empty() {
             let sentence = format!("{node}: {}", text.trim_end_matches(['.', ' ']));
             let summary = format!("Backup schedule {} needs attention on {node}", desired.name);

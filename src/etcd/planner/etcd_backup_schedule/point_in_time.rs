@@ -61,10 +61,7 @@ pub fn read_interval(config: &PointInTimeConfig, diagnostics: &mut Diagnostics) 
     let minutes =
         MINUTES.into_iter().find(|minutes| interval_ms == Some(u64::from(*minutes) * 60_000));
     if minutes.is_none() {
-        let detail = format!(
-            "The interval must be one of 1m, 2m, 3m, 4m, 5m, 6m, 10m, 12m and 15m.{}",
-            duration::spelling(config.interval.as_deref().unwrap_or_default())
-        );
+        let detail = "The interval must be one of 1m, 2m, 3m, 4m, 5m, 6m, 10m, 12m and 15m.";
         diagnostics.error(BLOCK.member(PointInTimeConfig::INTERVAL), "Invalid interval", detail);
     }
     minutes

@@ -1,6 +1,7 @@
 //! Property tests of the parsers of calendar and cron expressions.
 
-use property::{Generator, check, check_mutations};
+use property::{check, check_mutations};
+use proptest::prelude::*;
 
 use super::timing::{calendar::Calendar, cron};
 
@@ -38,11 +39,8 @@ fn cron_translates_only_to_valid_calendars() {
 
 #[test]
 fn a_cron_range_translates_like_the_list_of_its_values() {
-    let generate = |random: &mut Generator| {
-        let first = random.below(60);
-        (first, first + random.below(60 - first), 1 + random.below(30))
-    };
-    check(500, generate, |(first, last, step)| {
+    let inputs = (0..60).prop_flat_map(|first| (Just(first), first..60, 1..=30_usize));
+    check(500, inputs, |(first, last, step)| {
         let minutes = (first..=last).step_by(step);
         let list: Vec<String> = minutes.map(|minute| minute.to_string()).collect();
         let by_range = cron::translate(&format!("{first}-{last}/{step} 3 * * sun"));

@@ -13,8 +13,7 @@ pub const WINDOWS_PERIOD: &str = "336h";
 
 /// Parses such a period.
 pub fn windows_period(text: &str) -> Result<Duration, String> {
-    let invalid =
-        || format!("{text:?} is not a duration, such as 720h.{}", duration::spelling(text));
+    let invalid = || format!("{text:?} is not a duration, such as 720h.");
     duration::milliseconds(text).map(Duration::from_millis).ok_or_else(invalid)
 }
 

@@ -256,7 +256,7 @@ impl Desired {
     }
 }
 
-/// The minimum, default and maximum lifetime.
+/// The minimum, default and maximum lifetime, as step-ca reads them.
 fn read_lifetimes(config: &Config, diagnostics: &mut Diagnostics) -> [String; 3] {
     let lifetimes = [
         (Config::MIN_LIFETIME, &config.min_lifetime, "1h"),
@@ -265,17 +265,11 @@ fn read_lifetimes(config: &Config, diagnostics: &mut Diagnostics) -> [String; 3]
     ]
     .map(|(attribute, text, default)| {
         let text = text.cloned().unwrap_or_else(|| default.to_owned());
-        if duration::milliseconds(&text).is_none() {
-            diagnostics.error(
-                attribute,
-                "Invalid lifetime",
-                format!(
-                    "\"{text}\" is not a duration such as \"{default}\".{}",
-                    duration::spelling(&text)
-                ),
-            );
-        }
-        text
+        duration::go_syntax(&text).unwrap_or_else(|| {
+            let detail = format!("\"{text}\" is not a duration such as \"{default}\".");
+            diagnostics.error(attribute, "Invalid lifetime", detail);
+            text
+        })
     });
     let [min, default, max] =
         [0, 1, 2].map(|index: usize| duration::milliseconds(&lifetimes[index]));

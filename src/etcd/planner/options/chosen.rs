@@ -111,12 +111,8 @@ impl Options {
         diagnostics: &mut Diagnostics,
     ) {
         let Some(literal) = option.value.literal(text) else {
-            let detail = format!(
-                "{name} = \"{text}\" is not {}.{} {}",
-                option.value.describe(),
-                option.value.spelling(text),
-                option.about
-            );
+            let expected = option.value.describe();
+            let detail = format!("{name} = \"{text}\" is not {expected}. {}", option.about);
             diagnostics.error(place, "Invalid value", detail);
             return;
         };

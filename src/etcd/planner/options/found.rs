@@ -27,13 +27,7 @@ pub(crate) fn canonical(name: &str, value: &str) -> String {
             let nanoseconds = value.parse::<u64>().ok();
             let whole = nanoseconds.filter(|nanoseconds| nanoseconds % 1_000_000 == 0);
             let milliseconds = whole.map(|nanoseconds| nanoseconds / 1_000_000);
-            milliseconds.or_else(|| duration::milliseconds(value)).map(|milliseconds| {
-                let units = [(3_600_000, "h"), (60_000, "m"), (1000, "s")];
-                let mut units = units.into_iter();
-                let (size, unit) =
-                    units.find(|(size, _)| milliseconds % size == 0).unwrap_or((1, "ms"));
-                format!("{}{unit}", milliseconds / size)
-            })
+            milliseconds.or_else(|| duration::milliseconds(value)).map(duration::in_largest_unit)
         }
         _ => None,
     };

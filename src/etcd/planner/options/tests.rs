@@ -287,12 +287,9 @@ fn checks_sizes_and_retention() {
     for (mode, text) in [("periodic", "0"), ("periodic", "30m"), ("revision", "1000")] {
         assert_eq!(retention(mode, text), [""; 0], "{mode} {text}");
     }
-    for (mode, text) in [
-        ("periodic", ""),
-        ("periodic", "8 hours"),
-        ("periodic", "99999999999"),
-        ("revision", "30m"),
-    ] {
+    for (mode, text) in
+        [("periodic", ""), ("periodic", "8M"), ("periodic", "99999999999"), ("revision", "30m")]
+    {
         let bad = ["error auto_compaction_retention: Invalid value"];
         assert_eq!(retention(mode, text), bad, "{mode} {text}");
     }
@@ -302,4 +299,10 @@ fn checks_sizes_and_retention() {
 fn an_explicit_default_is_no_change() {
     assert_eq!(attributes(&[("snapshot_count", "10000")]), [""; 0]);
     assert_eq!(check("3.6.16", &[("enable-grpc-gateway", "false")]), [""; 0]);
+}
+
+#[test]
+fn a_retention_reaches_etcd_in_its_own_syntax() {
+    let literal = |text| Value::Retention.literal(text).expect("a retention");
+    assert_eq!(["8", "480m", "7 days"].map(literal), ["\"8\"", "\"480m\"", "\"168h\""]);
 }

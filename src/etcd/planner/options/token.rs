@@ -49,8 +49,8 @@ impl<'a> Token<'a> {
             Some("The token needs a secret. Add priv-key=PATH")
         } else if !has("priv-key") && !has("pub-key") {
             Some("The token needs a key. Add priv-key=PATH")
-        } else if ttl.is_some_and(|ttl| duration::milliseconds(ttl).is_none()) {
-            Some("The token's ttl must be a duration such as 10m")
+        } else if ttl.is_some_and(|ttl| duration::go_syntax(ttl).as_deref() != Some(ttl)) {
+            Some("The token's ttl must be a duration in h, m or s, such as 10m")
         } else {
             None
         }

@@ -95,11 +95,8 @@ impl Value {
             Self::Text => (!text.contains(['\n', '\r'])).then(|| quote(text)),
             Self::Word(words) => words.contains(&text).then(|| quote(text)),
             Self::Mode => MODES.contains(&text).then(|| text.to_owned()),
-            Self::Retention => {
-                let is_valid =
-                    text.parse::<u32>().is_ok() || duration::milliseconds(text).is_some();
-                is_valid.then(|| quote(text))
-            }
+            Self::Retention if text.parse::<u32>().is_ok() => Some(quote(text)),
+            Self::Retention => duration::go_syntax(text).map(|text| quote(&text)),
             Self::Token => Token::parse(text).map(|_| quote(text)),
             Self::List(words) => {
                 let given: Vec<&str> = text.split(',').map(str::trim).collect();
@@ -112,14 +109,6 @@ impl Value {
                 let nanoseconds = i64::try_from(nanoseconds).ok()?;
                 Some(nanoseconds.to_string())
             }
-        }
-    }
-
-    /// See [`duration::spelling`].
-    pub(super) fn spelling(self, text: &str) -> String {
-        match self {
-            Self::Retention | Self::Duration(_) => duration::spelling(text),
-            _ => String::new(),
         }
     }
 

@@ -142,10 +142,7 @@ pub fn read_lifetime(text: Option<&str>, diagnostics: &mut Diagnostics) -> Optio
         diagnostics.error(
             LIFETIME,
             "Invalid lifetime",
-            format!(
-                "\"{text}\" is not a duration between \"1h\" and \"26280h\".{}",
-                duration::spelling(text)
-            ),
+            format!("\"{text}\" is not a duration between \"1h\" and \"26280h\"."),
         );
     }
     u32::try_from(allowed?).ok()

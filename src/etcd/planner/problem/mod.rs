@@ -15,6 +15,7 @@ mod health;
 mod json;
 mod kind;
 
+use formats::terminal::printable;
 pub use health::Health;
 pub use kind::{Alert, Definition, Place, ProblemKind};
 use model::{Diagnostic, Path};
@@ -63,11 +64,6 @@ pub enum Action {
     OnHost { host: String, command: String },
     /// Run a command that changes nothing on the controller.
     Run(String),
-}
-
-/// The text may quote a host, and is printed to a terminal.
-fn printable(text: &str) -> String {
-    text.replace(char::is_control, " ")
 }
 
 impl Problem {

@@ -130,8 +130,7 @@ impl Period {
             ago_s.map(|ago_s| (now_s - ago_s).max(0)).ok_or_else(|| {
                 format!(
                     "{flag} {text:?} is neither a duration, such as 30m or 48h, nor a time, such \
-                     as 2026-12-21T14:03:00Z.{}",
-                    duration::spelling(text)
+                     as 2026-12-21T14:03:00Z."
                 )
             })
         };

@@ -181,7 +181,7 @@ fn a_period_takes_times_and_durations() {
         Ok(Period { seconds: 60..=90, has_end: true })
     );
     assert!(
-        Period::parse("1d", None, 0).is_err() && Period::parse("1m", Some("1h"), 9000).is_err()
+        Period::parse("1M", None, 0).is_err() && Period::parse("1m", Some("1h"), 9000).is_err()
     );
 }
 

@@ -94,8 +94,8 @@ fn an_empty_report_has_no_tables() {
 fn color_marks_only_the_health_and_keeps_the_alignment() {
     let fleet = fleet(vec![healthy("ready")]);
     let colored = summary(&fleet, Style::Color);
-    assert!(colored.contains("\x1b[32mready\x1b[0m   ready "), "{colored}");
-    let stripped = colored.replace("\x1b[32m", "").replace("\x1b[0m", "");
+    assert!(colored.contains("\x1b[38;5;2mready\x1b[39m   ready "), "{colored}");
+    let stripped = colored.replace("\x1b[38;5;2m", "").replace("\x1b[39m", "");
     assert_eq!(stripped, summary(&fleet, Style::Plain));
 }
 

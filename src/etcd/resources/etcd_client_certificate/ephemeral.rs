@@ -173,10 +173,7 @@ fn lifetime_s(lifetime: &Attr<String>) -> Result<u32, Diagnostics> {
     let given = lifetime.as_deref().unwrap_or("1h");
     let seconds = duration::milliseconds(given).and_then(|ms| u32::try_from(ms / 1000).ok());
     seconds.filter(|seconds| (60..=24 * 3600).contains(seconds)).ok_or_else(|| {
-        let detail = format!(
-            "\"{given}\" is not a duration between \"1m\" and \"24h\".{}",
-            duration::spelling(given)
-        );
+        let detail = format!("\"{given}\" is not a duration between \"1m\" and \"24h\".");
         Diagnostic::error("Invalid lifetime", detail).at(Config::LIFETIME).into()
     })
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use formats::terminal::printable;
 use futures::future::join_all;
 use host::{
     SshTarget,
@@ -118,7 +119,7 @@ impl Inventory {
         comments.extend(self.unmanaged_jobs.iter().map(|job| format!("unmanaged job on {job}")));
         // Any user of a host can choose the arguments of a process. A line break in one must not
         // end the comment.
-        let comment = |line: &String| format!("# {}\n", line.replace(char::is_control, " "));
+        let comment = |line: &String| format!("# {}\n", printable(line));
         let comments: String = comments.iter().map(comment).collect();
         let resources = configuration::resources(&resources);
         let gap = if comments.is_empty() || resources.is_empty() { "" } else { "\n" };

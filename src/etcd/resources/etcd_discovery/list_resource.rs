@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use formats::terminal::printable;
 use futures::future::BoxFuture;
 use model::{Attr, AttributeName, Diagnostic, Diagnostics, List, Model, Path, Schema, Value};
 use planner::{
@@ -116,7 +117,7 @@ impl ListOnHosts {
 
 /// One line for each sentence, which may quote text from a host.
 fn bullets<'a>(sentences: impl Iterator<Item = &'a String>) -> String {
-    let line = |sentence: &String| format!("- {}\n", sentence.replace(char::is_control, " "));
+    let line = |sentence: &String| format!("- {}\n", printable(sentence));
     sentences.map(line).collect()
 }
 

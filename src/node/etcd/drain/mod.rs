@@ -15,6 +15,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use formats::terminal::printable;
 use formats::{
     etcd::member::{DRAIN_UNIT as UNIT, TIMER_HELPER},
     unit_state::ActiveState,
@@ -78,7 +79,7 @@ pub(crate) async fn drain(wait: Option<Duration>) -> Result<String, String> {
             return Err(format!("this host was not drained, so do not reboot it: {reason}{hint}"));
         }
         if reason != reported {
-            let _ = writeln!(io::stderr(), "waiting: {}", reason.replace(char::is_control, " "));
+            let _ = writeln!(io::stderr(), "waiting: {}", printable(&reason));
             reported = reason;
         }
         // Hosts that started together must not retry together.

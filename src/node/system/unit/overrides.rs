@@ -108,8 +108,7 @@ fn seconds(value: &str) -> Option<u64> {
     if let Ok(seconds) = value.parse() {
         return Some(seconds);
     }
-    let go_syntax = value.replace(' ', "").replace("min", "m").replace("sec", "s");
-    Some(formats::duration::milliseconds(&go_syntax)? / 1000)
+    Some(formats::duration::milliseconds(value)? / 1000)
 }
 
 /// Drop-ins for all units of a type are left out, because distributions ship them.

@@ -1,6 +1,7 @@
 //! Property tests of the parsers of unit files, environment files and `systemctl show` output.
 
-use property::{Generator, check, check_mutations};
+use property::{check, check_mutations, line, number, one_of, text, word};
+use proptest::{collection::vec, prelude::*};
 
 use super::{facts, syntax};
 use crate::clock;
@@ -13,11 +14,8 @@ fn escaped(word: &str, quote: char) -> String {
 
 #[test]
 fn quoted_words_round_trip() {
-    let generate = |random: &mut Generator| {
-        let words = random.list(0..=4, Generator::text);
-        (words, random.pick(&['"', '\'']), random.pick(&[" ", " \t"]))
-    };
-    check(1000, generate, |(words, quote, gap)| {
+    let inputs = (vec(text(), 0..=4), one_of(['"', '\'']), one_of([" ", " \t"]));
+    check(1000, inputs, |(words, quote, gap)| {
         let quoted: Vec<String> = words.iter().map(|word| escaped(word, quote)).collect();
         assert_eq!(syntax::words(&quoted.join(gap)), words);
     });
@@ -25,11 +23,8 @@ fn quoted_words_round_trip() {
 
 #[test]
 fn a_variable_round_trips_with_either_line_ending() {
-    let generate = |random: &mut Generator| {
-        let ending = random.pick(&["\n", "\r\n", ""]);
-        (random.word(), random.line(), ending)
-    };
-    check(1000, generate, |(name, value, ending)| {
+    let inputs = (word(), line(), one_of(["\n", "\r\n", ""]));
+    check(1000, inputs, |(name, value, ending)| {
         let file = format!("# A=1\n\n{name} = {}{ending}", escaped(&value, '"'));
         assert_eq!(syntax::variables(&file), [(name, value)]);
     });
@@ -48,12 +43,9 @@ fn comments_and_line_endings_do_not_change_a_unit() {
 
 #[test]
 fn a_time_span_is_the_sum_of_its_parts_unless_that_overflows() {
-    let generate = |random: &mut Generator| {
-        let any = random.number();
-        let seconds = random.pick(&[any, i64::MAX.unsigned_abs() / 1_000_000]);
-        (random.pick(&[0_u64, 1, 59]), seconds, random.between(0..=999_999))
-    };
-    check(1000, generate, |(minutes, seconds, us)| {
+    let seconds = prop_oneof![number(), Just(i64::MAX.unsigned_abs() / 1_000_000)];
+    let inputs = (one_of([0_u64, 1, 59]), seconds, 0..=999_999);
+    check(1000, inputs, |(minutes, seconds, us)| {
         let sum = (i128::from(minutes) * 60 + i128::from(seconds)) * 1_000_000 + i128::from(us);
         let span = format!("{minutes}min {seconds}.{us:06}s");
         assert_eq!(clock::span_us(&span), i64::try_from(sum).ok());

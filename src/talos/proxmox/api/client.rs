@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 
+use backon::Retryable as _;
 use reqwest::{Method, Url, header, redirect};
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
@@ -97,21 +98,13 @@ impl Client {
 
     /// Sends a read-only request, and retries transient errors with backoff.
     pub(crate) async fn read(&self, call: &Call<'_>) -> Result<Answer, Error> {
-        let pace = self.settings().pace;
-        let mut delays = pace.delays();
-        let mut attempt = 1;
-        loop {
-            match self.send(call).await {
-                Err(error) if error.is_transient() && attempt < pace.attempts => {
-                    debug!(
-                        attempt, error = %error.kind(), path = %call.path, "retrying the request"
-                    );
-                    attempt += 1;
-                    delays.wait().await;
-                }
-                result => return result,
-            }
-        }
+        (|| self.send(call))
+            .retry(self.settings().pace.retries())
+            .when(Error::is_transient)
+            .notify(|error, _| {
+                debug!(error = %error.kind(), path = %call.path, "retrying the request");
+            })
+            .await
     }
 
     /// Like [`Self::read`], and deserializes the response.
@@ -122,24 +115,10 @@ impl Client {
 
     /// Sends a mutating request. It is retried only if no connection was established.
     pub(crate) async fn write(&self, call: &Call<'_>) -> Result<Answer, Error> {
-        let pace = self.settings().pace;
-        let mut delays = pace.delays();
-        let mut attempt = 1;
-        loop {
-            match self.send(call).await {
-                Err(error)
-                    if attempt < pace.attempts
-                        && matches!(
-                            error.kind(),
-                            ErrorKind::Unreachable { connected: false, .. }
-                        ) =>
-                {
-                    attempt += 1;
-                    delays.wait().await;
-                }
-                result => return result,
-            }
-        }
+        (|| self.send(call))
+            .retry(self.settings().pace.retries())
+            .when(|error| matches!(error.kind(), ErrorKind::Unreachable { connected: false, .. }))
+            .await
     }
 
     async fn send(&self, call: &Call<'_>) -> Result<Answer, Error> {

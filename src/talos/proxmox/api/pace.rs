@@ -32,6 +32,12 @@ impl Default for Pace {
 }
 
 impl Pace {
+    /// The delays between the attempts of one request.
+    pub(crate) fn retries(self) -> impl Iterator<Item = Duration> + Send + Sync + Unpin {
+        let mut delays = self.delays();
+        (1..self.attempts).map(move |_| delays.next_delay())
+    }
+
     pub(crate) fn delays(self) -> Delays {
         let divided_by = |divisor: u32| {
             ExponentialBuilder::new()

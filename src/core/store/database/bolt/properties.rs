@@ -1,12 +1,14 @@
 //! Property tests of the parsers of bbolt pages and delta files.
 
 use std::{
+    cell::Cell,
     collections::BTreeMap,
     fs::{self, File},
     ops::ControlFlow,
 };
 
-use property::{Generator, assert_error, check};
+use property::{assert_error, bytes, check, mutated, mutated_bytes, number, text};
+use proptest::{collection::vec, prelude::*};
 
 use super::{
     Database,
@@ -27,19 +29,18 @@ const DELTA: &str = r#"{"begin":{"format":1,"timeline":"a.0","from":1,"to":3}}
 "end"
 "#;
 
-fn node(random: &mut Generator) -> Node {
-    let is_leaf = random.flag();
-    let elements = random.list(0..=4, |random| Element {
-        key: random.bytes(0..=20),
-        value: random.bytes(0..=if is_leaf { 200 } else { 0 }),
-        tag: random.number() >> if is_leaf { 32 } else { 0 },
-    });
-    Node { is_leaf, elements }
+fn node() -> impl Strategy<Value = Node> {
+    let of = |is_leaf, max_value_bytes, tag_shift: u32| {
+        let element = (bytes(0..=20), bytes(0..=max_value_bytes), number())
+            .prop_map(move |(key, value, tag)| Element { key, value, tag: tag >> tag_shift });
+        vec(element, 0..=4).prop_map(move |elements| Node { is_leaf, elements })
+    };
+    prop_oneof![of(true, 200, 32), of(false, 0, 0)]
 }
 
 #[test]
 fn a_page_round_trips() {
-    check(500, node, |written| {
+    check(500, node(), |written| {
         let page = written.encode(2, PAGE_BYTES).expect("it fits");
         assert_eq!(page.len() % PAGE_BYTES, 0);
         assert_eq!(Node::decode(&page).expect("a page"), written);
@@ -48,19 +49,16 @@ fn a_page_round_trips() {
 
 #[test]
 fn a_damaged_page_is_rejected_or_round_trips() {
-    let generate = |random: &mut Generator| {
-        let page = node(random).encode(2, 16).expect("it fits");
-        random.mutate_bytes(&page)
-    };
-    let mut accepted = 0;
-    check(2000, generate, |page| {
+    let inputs = node().prop_flat_map(|node| mutated_bytes(node.encode(2, 16).expect("it fits")));
+    let accepted = Cell::new(0);
+    check(2000, inputs, |page| {
         if let Ok(read) = Node::decode(&page) {
             let again = read.encode(2, PAGE_BYTES).expect("it fits");
             assert_eq!(Node::decode(&again).expect("a page"), read);
-            accepted += 1;
+            accepted.update(|count| count + 1);
         }
     });
-    assert!(accepted > 100, "{accepted}");
+    assert!(accepted.get() > 100, "{accepted:?}");
 }
 
 #[test]
@@ -112,11 +110,8 @@ fn a_revision_at_the_limit_of_its_type_is_an_error() {
 
 #[test]
 fn appended_keys_are_read_back() {
-    let generate = |random: &mut Generator| {
-        let pair = |random: &mut Generator| (random.bytes(1..=60), random.bytes(0..=700));
-        random.list(0..=80, pair)
-    };
-    check(10, generate, |pairs| {
+    let inputs = vec((bytes(1..=60), bytes(0..=700)), 0..=80);
+    check(10, inputs, |pairs| {
         let pairs: BTreeMap<Vec<u8>, Vec<u8>> = pairs.into_iter().collect();
         let file = file_with(&empty_database());
         let mut database = Database::open(file.path()).expect("a database");
@@ -136,11 +131,8 @@ fn appended_keys_are_read_back() {
 
 #[test]
 fn any_key_round_trips_through_a_line_of_a_delta() {
-    let generate = |random: &mut Generator| {
-        let keys = [random.text().into_bytes(), random.bytes(0..=12)];
-        random.pick(&keys)
-    };
-    check(1000, generate, |bytes| {
+    let inputs = prop_oneof![text().prop_map(String::into_bytes), bytes(0..=12)];
+    check(1000, inputs, |bytes| {
         let key = Key::new(&bytes);
         let line = serde_json::to_string(&Line::Delete { revision: 2, key }).expect("JSON");
         assert!(!line.contains('\n'));
@@ -162,15 +154,13 @@ fn damaged_input_never_reaches_a_revision_that_it_lacks() {
         replay(file.path(), delta.as_bytes(), 12_345).expect_err("the target is out of reach")
     };
     assert!(matches!(run(&database, DELTA), ReplayError::Missing(4)));
-    check(
-        500,
-        |random| random.mutate(DELTA),
-        |delta| assert!(!matches!(run(&database, &delta), ReplayError::Io(_))),
-    );
+    check(500, mutated(&[DELTA]), |delta| {
+        assert!(!matches!(run(&database, &delta), ReplayError::Io(_)));
+    });
     check(
         500,
         // The third page is the root.
-        |random| (2 * PAGE_BYTES + random.below(PAGE_BYTES), random.byte()),
+        (2 * PAGE_BYTES..3 * PAGE_BYTES, any::<u8>()),
         |(at, byte)| {
             let mut damaged = database.clone();
             damaged[at] = byte;

@@ -154,17 +154,13 @@ fn one_valid_meta_page_is_enough() {
 fn a_damaged_database_is_rejected_or_stays_valid() {
     let changes = [puts(0..20, SHORT), puts(15..30, LONG)].concat();
     let bytes = fs::read(snapshot(&changes).path()).expect("a file");
-    check(
-        300,
-        |random| (random.below(bytes.len()), random.byte()),
-        |(at, byte)| {
-            let mut damaged = bytes.clone();
-            damaged[at] = byte;
-            let file = file_with(&damaged);
-            let database = Database::open(file.path());
-            if database.and_then(|database| database.prepare(None, Some(600))).is_ok() {
-                open(&file).verify().expect("a valid database");
-            }
-        },
-    );
+    check(300, (0..bytes.len(), 0..=u8::MAX), |(at, byte)| {
+        let mut damaged = bytes.clone();
+        damaged[at] = byte;
+        let file = file_with(&damaged);
+        let database = Database::open(file.path());
+        if database.and_then(|database| database.prepare(None, Some(600))).is_ok() {
+            open(&file).verify().expect("a valid database");
+        }
+    });
 }

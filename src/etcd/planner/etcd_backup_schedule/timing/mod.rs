@@ -82,16 +82,8 @@ fn explain(text: &str, error: &Error) -> (String, String) {
              hours that divides a day."
         );
         let hint = "Use \"10m\", \"30m\", \"1h\", \"6h\" or \"24h\", for example, or a systemd \
-                    calendar expression.";
+                    calendar expression such as \"weekly\".";
         return (cause, hint.to_owned());
-    }
-    let spelling = duration::spelling(text);
-    if !spelling.is_empty() {
-        let hint = format!(
-            "{} Beyond a day, use a calendar expression such as \"weekly\".",
-            spelling.trim()
-        );
-        return (format!("{text:?} is not a valid interval."), hint);
     }
     let cron = format!("{text:?} is cron syntax, which systemd timers do not accept.");
     match cron::translate(text).as_deref() {

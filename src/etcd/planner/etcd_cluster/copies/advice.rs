@@ -2,10 +2,11 @@
 
 use std::cmp::{Ordering, Reverse};
 
+use formats::terminal::printable;
 use formats::{backup::BucketCopy, etcd::quorum::Quorum};
 
 use super::{
-    Copies, DataCopy, Place, Revision, history, printable,
+    Copies, DataCopy, Place, Revision, history,
     route::{
         self, Instruction,
         Instruction::{Note, Step},

@@ -31,6 +31,7 @@ pub use advice::Advice;
 pub(crate) use advice::{recovery_warning, uncompared_backups};
 pub(crate) use disk::replaces_old_directories;
 pub use disk::{find_database, has_unmanaged_data, old_directories};
+use formats::terminal::printable;
 use formats::{
     backup::{BucketCopy, folder},
     etcd::identity::ClusterIdentity,
@@ -215,11 +216,6 @@ impl Copies {
     pub(crate) fn lines(&self) -> String {
         self.all.iter().map(|copy| printable(&format!("  {copy}"))).collect::<Vec<_>>().join("\n")
     }
-}
-
-/// Replaces control characters, because the text may come from a host.
-fn printable(text: &str) -> String {
-    text.replace(char::is_control, " ")
 }
 
 /// `backup_ms` is the time of the latest backup.

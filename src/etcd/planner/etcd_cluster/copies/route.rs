@@ -3,9 +3,10 @@
 use std::fmt::Write as _;
 
 use formats::backup::{BucketCopy, Decryption, S3};
+use formats::terminal::printable;
 use planning::config::{hcl::quoted, shell::quote};
 
-use super::{Copies, DataCopy, Place, printable};
+use super::{Copies, DataCopy, Place};
 use crate::{
     etcd_cluster::{
         names,

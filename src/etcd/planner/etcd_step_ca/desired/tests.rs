@@ -53,8 +53,11 @@ fn refuses_bad_ports_and_lifetimes() {
     for port in [0, -1, 65_536] {
         assert_eq!(check(|config| config.port = port.into()), ["port: Invalid port"]);
     }
-    let bad = check(|config| config.default_lifetime = "2 years".into());
+    let bad = check(|config| config.default_lifetime = "24M".into());
     assert_eq!(bad, ["default_lifetime: Invalid lifetime"]);
+    let config = Config { max_lifetime: "1000 days".into(), ..Config::default() };
+    let lifetimes = read_lifetimes(&config, &mut Diagnostics::new());
+    assert_eq!(lifetimes, ["1h", "17520h", "24000h"], "step-ca has no unit above hours");
     for (least, default, most) in [("2h", "1h", "3h"), ("1h", "3h", "2h"), ("1h", "2h", "87601h")] {
         let inconsistent = check(|config| {
             config.min_lifetime = least.into();

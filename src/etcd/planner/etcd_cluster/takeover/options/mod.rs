@@ -5,6 +5,7 @@ mod yaml;
 use std::collections::BTreeMap;
 
 use crate::{observation::facts::Process, options::found::canonical};
+use formats::terminal::printable;
 
 /// Values by flag name, in the form that a flag has. An option that is not set is absent.
 pub(crate) type Values = BTreeMap<String, String>;
@@ -25,7 +26,7 @@ pub(crate) fn read_options(process: &Process) -> Result<Values, String> {
     let mut options = variables(process);
     options.extend(flags(&process.arguments));
     let path = options.remove(CONFIG_FILE).filter(|path| !path.is_empty());
-    let path = path.map(|path| path.replace(char::is_control, " "));
+    let path = path.map(|path| printable(&path));
     if !process.configuration.is_empty() {
         options = yaml::read(&process.configuration).map_err(|error| {
             let path = path.as_deref().unwrap_or("file");
@@ -40,8 +41,8 @@ pub(crate) fn read_options(process: &Process) -> Result<Values, String> {
         return Err(format!("its configuration {path} {why}"));
     }
     let printable = options.into_iter().map(|(name, value)| {
-        let value = canonical(&name, &value.replace(char::is_control, " "));
-        (name.replace(char::is_control, " "), value)
+        let value = canonical(&name, &printable(&value));
+        (printable(&name), value)
     });
     Ok(printable.filter(|(_, value)| !value.is_empty()).collect())
 }
