@@ -4,18 +4,14 @@
 //! Classifies a key as known, unknown, changed or revoked. The session decides what to do about it.
 //! The files are never written.
 
-use std::{
-    fmt, io,
-    net::IpAddr,
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+mod source;
 
-use aws_lc_rs::hmac;
-use base64::{Engine, engine::general_purpose::STANDARD};
-use formats::text::{decode, normalize};
+use std::{fmt, io, net::IpAddr, path::PathBuf, sync::Arc};
+
 use russh::keys::{Algorithm, Certificate, PublicKey, ssh_key::certificate::CertType};
 
+use self::source::Line;
+pub(crate) use self::source::Sources;
 use crate::{host_key, profile, text};
 
 /// A source that exists and cannot be read.
@@ -95,18 +91,10 @@ pub(crate) enum Verdict {
     },
 }
 
-/// A missing file counts as empty.
-fn read_file(path: &Path) -> Result<String, ReadError> {
-    match input::read(path, input::TEXT_FILE_BYTES) {
-        Ok(bytes) => Ok(decode(bytes)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(String::new()),
-        Err(error) => Err(ReadError { path: path.to_owned(), source: Arc::new(error) }),
-    }
-}
-
 impl KnownKeys {
     /// Reads all sources for `host` at `port`.
     pub(crate) fn read(
+        parsed: &Sources,
         sources: &[profile::KnownHosts],
         host: &str,
         port: u16,
@@ -116,18 +104,19 @@ impl KnownKeys {
             match source {
                 profile::KnownHosts::File(path) => {
                     let name = path.display().to_string();
-                    keys.add(&name, &read_file(path)?, host, port);
+                    keys.add(&name, parsed.file(path)?.iter(), host, port);
                     keys.sources.push(name);
                 }
                 profile::KnownHosts::RevocationsIn(path) => {
-                    let mut all = Self::default();
-                    all.add(&path.display().to_string(), &read_file(path)?, host, port);
-                    all.entries.retain(|entry| entry.marker == Marker::Revoked);
-                    keys.entries.append(&mut all.entries);
+                    let lines = parsed.file(path)?;
+                    let revocations = lines
+                        .iter()
+                        .filter(|line| line.marker == Marker::Revoked && !line.is_escaped);
+                    keys.add(&path.display().to_string(), revocations, host, port);
                 }
                 profile::KnownHosts::RevokedKeys(path) => keys.revocation_lists.push(path.clone()),
                 profile::KnownHosts::Text { name, text } => {
-                    keys.add(name, &normalize(text), host, port);
+                    keys.add(name, parsed.text(text).iter(), host, port);
                     keys.sources.push(name.clone());
                 }
             }
@@ -135,24 +124,25 @@ impl KnownKeys {
         Ok(keys)
     }
 
-    fn add(&mut self, source: &str, text: &str, host: &str, port: u16) {
+    fn add<'a>(
+        &mut self,
+        source: &str,
+        lines: impl Iterator<Item = &'a Line>,
+        host: &str,
+        port: u16,
+    ) {
         let host = canonical(host);
         let with_port = name(&host, port);
-        for (index, line) in text.lines().enumerate() {
-            let place = || Place { source: source.to_owned(), line: index + 1 };
-            if self.escaped.is_none() && has_escaped_entry(line, [&host, &with_port]) {
-                self.escaped = Some(place());
-            }
-            // As in OpenSSH, a line that cannot be read matches no host.
-            let Some((marker, patterns, key)) = parse(line) else {
+        for line in lines {
+            let names_port = line.matches(&with_port);
+            if !names_port && (port == 22 || !line.matches(&host)) {
                 continue;
-            };
-            let names_port = matches(patterns, &with_port);
-            if names_port || (port != 22 && matches(patterns, &host)) {
-                let Ok(key) = PublicKey::from_openssh(&host_key::type_and_key(key)) else {
-                    continue;
-                };
-                self.entries.push(Entry { marker, names_port, key, place: place() });
+            }
+            let place = Place { source: source.to_owned(), line: line.number };
+            if line.is_escaped {
+                self.escaped.get_or_insert(place);
+            } else if let Ok(key) = PublicKey::from_openssh(&host_key::type_and_key(&line.key)) {
+                self.entries.push(Entry { marker: line.marker, names_port, key, place });
             }
         }
     }
@@ -267,61 +257,6 @@ pub(crate) fn name(host: &str, port: u16) -> String {
     if port == 22 { host.to_owned() } else { format!("[{host}]:{port}") }
 }
 
-fn parse(line: &str) -> Option<(Marker, &str, &str)> {
-    let line = line.trim();
-    if line.is_empty() || line.starts_with('#') {
-        return None;
-    }
-    let (first, rest) = line.split_once([' ', '\t'])?;
-    let (marker, patterns, key) = match first {
-        "@cert-authority" | "@revoked" => {
-            let (patterns, key) = rest.trim_start().split_once([' ', '\t'])?;
-            let marker = if first == "@revoked" { Marker::Revoked } else { Marker::CertAuthority };
-            (marker, patterns, key)
-        }
-        _ if first.starts_with('@') => return None,
-        _ => (Marker::None, first, rest),
-    };
-    Some((marker, patterns, key.trim()))
-}
-
-/// Whether a line would have an entry for one of `names` if each `\n` in it were a line break, as
-/// in a CI variable that was pasted from JSON.
-fn has_escaped_entry(line: &str, names: [&str; 2]) -> bool {
-    let mut entries = line.split("\\n").filter_map(|part| parse(part.trim_start_matches('"')));
-    line.contains("\\n")
-        && entries.any(|(_, patterns, _)| names.iter().any(|name| matches(patterns, name)))
-}
-
-/// Whether a list of patterns matches `name`. A matching negated pattern takes precedence.
-fn matches(patterns: &str, name: &str) -> bool {
-    let mut found = false;
-    for pattern in patterns.split(',') {
-        if let Some(hashed) = pattern.strip_prefix("|1|") {
-            found |= matches_hash(hashed, name);
-        } else if let Some(pattern) = pattern.strip_prefix('!') {
-            if glob(&pattern.to_ascii_lowercase(), name) {
-                return false;
-            }
-        } else {
-            found |= glob(&pattern.to_ascii_lowercase(), name);
-        }
-    }
-    found
-}
-
-/// `salt|hash`, both in base64: HMAC-SHA1 of the name (`hostfile.c`, `host_hash`).
-fn matches_hash(hashed: &str, name: &str) -> bool {
-    let Some((salt, hash)) = hashed.split_once('|') else {
-        return false;
-    };
-    let (Ok(salt), Ok(hash)) = (STANDARD.decode(salt), STANDARD.decode(hash)) else {
-        return false;
-    };
-    let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, &salt);
-    hmac::verify(&key, name.as_bytes(), &hash).is_ok()
-}
-
 /// `*` matches any text and `?` one character (`ssh_config(5)`, PATTERNS). Backtracks only to the
 /// last star.
 fn glob(pattern: &str, text: &str) -> bool {
@@ -353,6 +288,9 @@ fn glob(pattern: &str, text: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use aws_lc_rs::hmac;
+    use base64::{Engine as _, engine::general_purpose::STANDARD};
+
     use super::*;
 
     const ED25519: &str =
@@ -369,7 +307,7 @@ mod tests {
 
     fn known(text: &str, host: &str, port: u16) -> KnownKeys {
         let source = profile::KnownHosts::Text { name: "known_hosts".into(), text: text.into() };
-        KnownKeys::read(&[source], host, port).expect("a text can be read")
+        KnownKeys::read(&Sources::default(), &[source], host, port).expect("a text can be read")
     }
 
     fn place(line: usize) -> Place {

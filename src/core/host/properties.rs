@@ -24,7 +24,7 @@ const ENCRYPTED_PEM: &str = include_str!("loopback/keys/ecdsa-aes128.pem");
 /// The verdict on [`KEY`].
 fn verdict(file: &str, host: &str, port: u16) -> Verdict {
     let source = KnownHosts::Text { name: "known_hosts".into(), text: file.into() };
-    let keys = KnownKeys::read(&[source], host, port)
+    let keys = KnownKeys::read(&known_hosts::Sources::default(), &[source], host, port)
         .expect("a text can be read");
     keys.check(&PublicKey::from_openssh(KEY).expect("a key"))
 }

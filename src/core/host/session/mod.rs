@@ -128,7 +128,7 @@ impl Hop<'_> {
         let banner = self.shared.banner(self.host, self.port);
         lock_ignoring_poison(&banner).clear();
         let (name, port) = self.known_as();
-        let known = KnownKeys::read(self.known_hosts, name, port)?;
+        let known = KnownKeys::read(&self.shared.known_hosts, self.known_hosts, name, port)?;
         let mut algorithms = self.algorithms(&known);
         let mut first_mismatch = None;
         loop {

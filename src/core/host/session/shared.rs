@@ -1,4 +1,5 @@
-//! What the sessions of a pool share: one connection to each jump host, and the login banners.
+//! What the sessions of a pool share: one connection to each jump host, the login banners, and the
+//! known hosts.
 
 use std::{
     collections::HashMap,
@@ -9,7 +10,7 @@ use formats::mutex::lock_ignoring_poison;
 use tokio::{sync::Mutex as AsyncMutex, time::Instant};
 
 use super::{Hop, Session, open};
-use crate::{Bastion, Error, Timing};
+use crate::{Bastion, Error, Timing, known_hosts::Sources};
 
 /// The last attempt to connect to a jump host, or to verify that connection.
 struct Attempt {
@@ -27,6 +28,7 @@ pub(crate) struct Shared {
     /// By jump host and proxy command.
     bastions: Mutex<HashMap<(Bastion, Option<String>), Slot>>,
     banners: Mutex<HashMap<(String, u16), Banner>>,
+    pub(super) known_hosts: Sources,
 }
 
 impl Shared {
