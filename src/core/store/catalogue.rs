@@ -9,6 +9,7 @@ use formats::{
     },
     name::Name,
 };
+use futures::future::join_all;
 
 use crate::{Bucket, Error, ErrorKind};
 
@@ -20,6 +21,9 @@ const NEWEST_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How far before a period its snapshots are listed, in each attempt but the last.
 const SNAPSHOT_MARGINS_S: [i64; 2] = [2 * 86_400, 64 * 86_400];
+
+/// How many manifests are read at once.
+const CONCURRENT_MANIFESTS: usize = 8;
 
 /// What `latest` would restore of the cluster with this name and ID, or why that is unknown.
 pub async fn newest_point(
@@ -89,8 +93,8 @@ impl Bucket {
     }
 
     /// Like [`Self::search`], but lists only the deltas between the snapshots around a revision.
-    /// It can overlook a second history with that revision if the members have changed since a
-    /// rollback, so no restore uses it.
+    /// If a rollback has repeated that revision, it may find only the newest history that has it. A
+    /// restore must ask which one is meant, so it does not use this.
     pub async fn search_by_manifests(
         &self,
         prefix: &str,
@@ -165,27 +169,26 @@ impl Bucket {
     }
 
     /// From the last snapshot before a revision to the next one. `None` if a manifest is
-    /// unreadable.
+    /// unreadable. Revisions fall at a rollback, so a bisection could end in an abandoned history.
     async fn period_of(
         &self,
         folder: &str,
         snapshots: &[BackupName],
         revision: i64,
     ) -> Option<RangeInclusive<i64>> {
-        let (mut low, mut high) = (0, snapshots.len());
-        // Most targets are recent.
-        let mut middle = high.checked_sub(1)?;
-        while low < high {
-            if self.revision_at_least(folder, &snapshots[middle]).await? <= revision {
-                low = middle + 1;
-            } else {
-                high = middle;
+        let mut next = snapshots.len();
+        'search: for names in snapshots.rchunks(CONCURRENT_MANIFESTS) {
+            let reads = names.iter().rev().map(|name| self.revision_at_least(folder, name));
+            for first_revision in join_all(reads).await {
+                if first_revision? <= revision {
+                    break 'search;
+                }
+                next -= 1;
             }
-            middle = low.midpoint(high);
         }
         // A manifest has a lower bound, so the snapshot before it may be the one that is needed.
-        let start_s = snapshots[low.saturating_sub(2)].taken_s;
-        Some(start_s..=snapshots.get(low).map_or(i64::MAX, |next| next.taken_s))
+        let start_s = snapshots.get(next.saturating_sub(2))?.taken_s;
+        Some(start_s..=snapshots.get(next).map_or(i64::MAX, |name| name.taken_s))
     }
 
     /// Adds the manifests in `folder` on which the choice of the latest backup depends.
@@ -230,6 +233,8 @@ fn unless_denied<T>(deltas: Result<T, Error>) -> Result<Option<T>, Error> {
 
 #[cfg(test)]
 mod tests {
+    use std::ops::Range;
+
     use cloud::Cloud;
     use formats::backup::{
         BackupName,
@@ -257,25 +262,45 @@ mod tests {
     /// One delta and one revision per minute. Snapshots from `unlinked` on lack their markers.
     fn aged(unlinked: i64) -> Cloud {
         let cloud = Cloud::start();
-        for minute in 1..MINUTES {
+        add_history(&cloud, "a", 1..MINUTES, 0, unlinked);
+        cloud
+    }
+
+    /// The revision of each minute is lower than its number by `lost`.
+    fn add_history(cloud: &Cloud, membership: &str, minutes: Range<i64>, lost: i64, unlinked: i64) {
+        for minute in minutes {
+            let to = minute - lost;
             let put = |kind, from| {
-                let timeline = Timeline { membership: "a".to_owned(), epoch: 0 };
-                let entry = Entry { at_s: at_s(minute), kind, timeline, from, to: minute };
+                let timeline = Timeline { membership: membership.to_owned(), epoch: 0 };
+                let entry = Entry { at_s: at_s(minute), kind, timeline, from, to };
                 cloud.put(&format!("k8s.deltas/a-k8s/{}", entry.path()), Vec::new());
             };
-            put(EntryKind::Delta, minute - 1);
+            put(EntryKind::Delta, to - 1);
             if minute % SNAPSHOT_INTERVAL_MINUTES == 0 {
                 let draft = Manifest::draft("k8s", "a", "1", at_s(minute) * 1000);
-                let manifest = Manifest { revision_at_least: minute, ..draft };
+                let manifest = Manifest { revision_at_least: to, ..draft };
                 let manifest = serde_json::to_vec(&manifest).expect("JSON");
                 cloud.put(&format!("k8s/{}", snapshot(minute).snapshot()), Vec::new());
                 cloud.put(&format!("k8s/{}", snapshot(minute).manifest()), manifest);
                 if minute < unlinked {
-                    put(EntryKind::Base, minute);
+                    put(EntryKind::Base, to);
                 }
             }
         }
-        cloud
+    }
+
+    #[tokio::test]
+    async fn a_command_takes_no_revision_from_a_history_that_a_rollback_has_abandoned() {
+        let name = Name::parse("k8s").expect("a name");
+        let lineage = &Lineage { incarnation: 1, ..Lineage::latest_of("a") };
+        let (cloud, rollback) = (Cloud::start(), 7200);
+        add_history(&cloud, "a", 1..rollback, 0, MINUTES);
+        add_history(&cloud, "b", rollback..MINUTES, 6000, MINUTES);
+        let search = Search { target: Some(Revision(2500)), ..Search::latest(lineage) };
+        let bucket = open(&cloud).await;
+        let found = bucket.search_by_manifests("", &name, &search).await.expect("a listing");
+        let choice = found.find(&search).expect("a recovery point");
+        assert_eq!(choice.snapshot, snapshot(8280));
     }
 
     #[tokio::test]
