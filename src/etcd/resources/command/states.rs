@@ -55,7 +55,8 @@ pub(super) fn scope(sources: &SourceArguments) -> Result<Scope, Error> {
         paths.push(default_states(&current, variable).ok_or(Error::NoState)?);
     }
     for path in paths {
-        for (path, text) in read_states(&path)? {
+        for path in state_files(&path)? {
+            let (path, text) = read_state(path)?;
             let resources = resources_in_state(planner::text::decode(text).as_bytes());
             let found = resources.map_err(|source| Error::State { path, source })?;
             scope.resources.extend(found.resources);
@@ -66,31 +67,31 @@ pub(super) fn scope(sources: &SourceArguments) -> Result<Scope, Error> {
     Ok(scope)
 }
 
-/// The path and content of each state that one `--state` value names.
-fn read_states(path: &Path) -> Result<Vec<(PathBuf, Vec<u8>)>, Error> {
-    let failed = |path: &Path| {
-        let path = path.to_owned();
-        |source| Error::File { path, source }
-    };
-    if path == Path::new("-") {
-        let text = input::read_stream(io::stdin(), input::STATE_BYTES).map_err(failed(path))?;
-        return Ok(vec![("standard input".into(), text)]);
+/// The states that one `--state` value names.
+fn state_files(path: &Path) -> Result<Vec<PathBuf>, Error> {
+    if path == Path::new("-") || !path.is_dir() {
+        return Ok(vec![path.to_owned()]);
     }
     let mut files = Vec::new();
-    if path.is_dir() {
-        find_states(path, &mut files).map_err(failed(path))?;
-        if files.is_empty() {
-            return Err(Error::EmptyDirectory(path.to_owned()));
-        }
-    } else {
-        files.push(path.to_owned());
+    find_states(path, &mut files).map_err(|source| Error::File { path: path.into(), source })?;
+    if files.is_empty() {
+        return Err(Error::EmptyDirectory(path.to_owned()));
     }
     files.sort();
-    let read = |file: PathBuf| {
-        let text = input::read(&file, input::STATE_BYTES).map_err(failed(&file))?;
-        Ok((file, text))
+    Ok(files)
+}
+
+/// The name of a state for messages, and its content.
+fn read_state(path: PathBuf) -> Result<(PathBuf, Vec<u8>), Error> {
+    let (text, path) = if path == Path::new("-") {
+        (input::read_stream(io::stdin(), input::STATE_BYTES), "standard input".into())
+    } else {
+        (input::read(&path, input::STATE_BYTES), path)
     };
-    files.into_iter().map(read).collect()
+    match text {
+        Ok(text) => Ok((path, text)),
+        Err(source) => Err(Error::File { path, source }),
+    }
 }
 
 /// The state in `directory`, or else the states of the Terragrunt tree that contains it.
@@ -145,18 +146,18 @@ mod tests {
         {
             write(path);
         }
-        let found = read_states(directory.path()).expect("states");
-        let names = found.iter().map(|(path, _)| path.strip_prefix(directory.path()));
+        let found = state_files(directory.path()).expect("states");
+        let names = found.iter().map(|path| path.strip_prefix(directory.path()));
         let names: Vec<_> =
             names.map(|name| name.expect("inside the directory").display().to_string()).collect();
         assert_eq!(names, ["a/x.tfstate", "b/terraform.tfstate"]);
         assert!(matches!(
-            read_states(&directory.path().join("a/.terraform/..")),
+            state_files(&directory.path().join("a/.terraform/..")),
             Ok(found) if found.len() == 1
         ));
         fs::create_dir(directory.path().join("empty")).expect("created");
         assert!(matches!(
-            read_states(&directory.path().join("empty")),
+            state_files(&directory.path().join("empty")),
             Err(Error::EmptyDirectory(_))
         ));
     }

@@ -6,6 +6,7 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use model::{Diagnostics, Model as _, json};
 use planner::etcd_rbac;
 use serde::Deserialize;
+use serde_json::value::RawValue;
 
 use super::resource::{ProviderLogin, Resource, Scope};
 use crate::{config::ssh::StoredLogin, recorded::schema};
@@ -29,16 +30,16 @@ pub(crate) enum Error {
 }
 
 #[derive(Deserialize)]
-struct State {
+struct State<'a> {
     #[serde(default)]
     version: u64,
-    #[serde(default)]
-    resources: Vec<StateResource>,
+    #[serde(default, borrow)]
+    resources: Vec<StateResource<'a>>,
     encrypted_data: Option<serde::de::IgnoredAny>,
 }
 
 #[derive(Deserialize)]
-struct StateResource {
+struct StateResource<'a> {
     mode: String,
     #[serde(rename = "type")]
     kind: String,
@@ -46,8 +47,9 @@ struct StateResource {
     /// The provider block, with its alias.
     #[serde(default)]
     provider: String,
-    #[serde(default)]
-    instances: Vec<Instance>,
+    /// Not parsed yet, because most of a large state belongs to other providers.
+    #[serde(borrow)]
+    instances: Option<&'a RawValue>,
 }
 
 #[derive(Deserialize)]
@@ -62,7 +64,7 @@ struct Instance {
 
 /// Returns the clusters, CAs, backup schedules, client certificates and users in a state.
 pub(crate) fn resources_in_state(text: &[u8]) -> Result<Scope, Error> {
-    let state: State =
+    let state: State<'_> =
         serde_json::from_slice(text).map_err(|error| Error::NotState(Some(error)))?;
     if state.encrypted_data.is_some() {
         return Err(Error::Encrypted);
@@ -75,21 +77,28 @@ pub(crate) fn resources_in_state(text: &[u8]) -> Result<Scope, Error> {
     for resource in state.resources.iter().filter(|one| one.mode == "managed") {
         let invalid =
             || Error::InvalidResource { address: format!("{}.{}", resource.kind, resource.name) };
+        let schema = schema(&resource.kind);
+        if schema.is_none() && resource.kind != "etcd_rbac" {
+            continue;
+        }
+        let instances: Vec<Instance> =
+            serde_json::from_str(resource.instances.map_or("[]", RawValue::get))
+                .map_err(|_| invalid())?;
         for Instance { attributes, private, .. } in
-            resource.instances.iter().filter(|one| one.deposed.is_none())
+            instances.iter().filter(|one| one.deposed.is_none())
         {
-            if resource.kind == "etcd_rbac" {
+            let Some(schema) = &schema else {
                 scope.users.extend([users(attributes).ok_or_else(invalid)?]);
-            } else if let Some(schema) = schema(&resource.kind) {
-                let values = crate::stored::arguments(attributes, &schema.block.ty())
-                    .map_err(|_| invalid())?;
-                let mut parsed = Resource::read(&resource.kind, &values).ok_or_else(invalid)?;
-                crate::config::ssh::apply_stored_host_keys(attributes, &mut parsed.nodes);
-                let private = private.as_ref().and_then(|text| BASE64_STANDARD.decode(text).ok());
-                let login = logins.entry(&resource.provider).or_default();
-                login.add(&parsed, private.and_then(StoredLogin::load));
-                scope.resources.push(parsed);
-            }
+                continue;
+            };
+            let values =
+                crate::stored::arguments(attributes, &schema.block.ty()).map_err(|_| invalid())?;
+            let mut parsed = Resource::read(&resource.kind, &values).ok_or_else(invalid)?;
+            crate::config::ssh::apply_stored_host_keys(attributes, &mut parsed.nodes);
+            let private = private.as_ref().and_then(|text| BASE64_STANDARD.decode(text).ok());
+            let login = logins.entry(&resource.provider).or_default();
+            login.add(&parsed, private.and_then(StoredLogin::load));
+            scope.resources.push(parsed);
         }
     }
     scope.logins = logins.into_values().collect();
