@@ -2,11 +2,9 @@
 
 use std::sync::Arc;
 
-use host::{Dial, Pool};
+use host::{Dial, Pool, SshTarget};
 use planner::{
-    config::shell::{quote, ssh_command},
-    etcd_cluster::copies::recover_command,
-    etcd_status::DoctorReport,
+    config::shell::quote, etcd_cluster::copies::recover_command, etcd_status::DoctorReport,
     problem::worst,
 };
 use presentation::terminal::{self, Style};
@@ -22,7 +20,10 @@ use super::{
     states::{Error, scope},
     status::style,
 };
-use crate::etcd_status::{Depth, HostAccess, Scope, Survey, resources_in_state};
+use crate::{
+    config::ssh::ssh_command,
+    etcd_status::{Depth, HostAccess, Scope, Survey, resources_in_state},
+};
 
 pub(super) async fn run(arguments: &DoctorArguments) -> CommandResult {
     if runtime::ssh::SshConfig::default().is_read_only() {
@@ -134,7 +135,7 @@ impl<'a> Diagnosis<'a> {
         let resources = self.survey.resources().iter();
         let mut nodes = resources.flat_map(|(resource, _)| resource.nodes.values());
         match nodes.find(|node| node.host == host).map(&self.access.route) {
-            Some(Ok(target)) => ssh_command(host, target.user(), target.port),
+            Some(Ok(target)) => ssh_command(&SshTarget { host: host.to_owned(), ..target }),
             _ => format!("ssh {}", quote(host)),
         }
     }

@@ -5,7 +5,7 @@ use futures::future::join_all;
 use host::{SshTarget, proto::RemoveRequest, rpc};
 use model::{Attr, Diagnostic, Diagnostics, Path};
 use planner::{
-    config::{common::Common, shell::ssh_command, timeouts::Operation},
+    config::{common::Common, timeouts::Operation},
     lifecycle::{
         leave::AsOf,
         on_hosts::{OnHosts, OnHostsExt as _},
@@ -13,7 +13,7 @@ use planner::{
 };
 use runtime::diagnostics::ToDiagnostic;
 
-use crate::{clock::now_ms, context::Context, remote::hosts::Hosts};
+use crate::{clock::now_ms, config::ssh::ssh_command, context::Context, remote::hosts::Hosts};
 
 /// Whether `deletion_protection` is enabled, as it is by default.
 pub(crate) fn is_protected(protection: &Attr<bool>) -> bool {
@@ -136,7 +136,7 @@ fn warn_kept(owner: &str, cause: &str, paths: &[(&str, String)]) -> Diagnostics 
 /// The start of a command that runs as root on a host.
 fn as_root(target: &SshTarget) -> String {
     let sudo = if target.user() == "root" { "" } else { " sudo" };
-    ssh_command(&target.host, target.user(), target.port) + sudo
+    ssh_command(target) + sudo
 }
 
 /// The CLI does not wrap indented lines.
