@@ -15,7 +15,7 @@ use crate::{
     config::ssh::{Role, WithSsh},
     context::{Context, Names, Shared, Signers},
     download::{
-        Delivery, Downloads, Source,
+        Downloads, Source,
         settings::{EtcdConfig, read_archives, read_delivery, read_source, read_state_name},
     },
     etcd_backup_key::EtcdBackupKey,
@@ -55,8 +55,7 @@ impl Etcd {
 
     /// Whether `download.delivery` lets hosts pass the helper to each other.
     pub fn relays_helper(config: &EtcdConfig) -> bool {
-        read_delivery(&config.download.or_default(), &mut Diagnostics::new()).unwrap_or_default()
-            != Delivery::Upload
+        read_delivery(&config.download.or_default(), &mut Diagnostics::new()).relays()
     }
 
     /// There is no session while the configuration is unknown.

@@ -15,7 +15,15 @@ const OVERHEAD_BYTES: u64 = 2_000_000;
 
 /// Configures a CA and a member on each host, behind a link that counts bytes.
 fn configure(site: &Site, delivery: &str, mirror: &str) -> Result<Arc<Link>, Box<dyn Error>> {
-    let link = Link::unlimited();
+    configure_behind(Link::unlimited(), site, Some(delivery), mirror)
+}
+
+fn configure_behind(
+    link: Arc<Link>,
+    site: &Site,
+    delivery: Option<&str>,
+    mirror: &str,
+) -> Result<Arc<Link>, Box<dyn Error>> {
     let known_hosts = site.directory().join("known_hosts");
     let proxies = link.connect(site.hosts(), &known_hosts)?;
     let proxies = proxies.iter().map(|proxy| json!({ "host": proxy.ip(), "port": proxy.port() }));
@@ -99,6 +107,42 @@ fn hosts_that_cannot_reach_the_mirror_share_one_upload() -> Outcome {
 
 mod soak {
     use super::*;
+
+    /// The routes of an apply with default settings over a slow link, and the bytes that it sent.
+    fn apply_from_afar(site: &Site, mirror: &str) -> Result<(String, u64), Box<dyn Error>> {
+        // The unoptimised helper is too large for that link.
+        let _fast = configure(site, "upload", mirror)?;
+        site.run(&["plan"])?.expect_ok();
+        let link = configure_behind(Link::far(), site, None, mirror)?;
+        let log = run_logged(site, &["apply", "-auto-approve"])?;
+        let sent = link.take_sent_bytes();
+        site.expect_no_change()?;
+        Ok((log, sent))
+    }
+
+    #[test]
+    fn by_default_hosts_download_what_is_slow_to_upload() -> Outcome {
+        let (site, _) = site("slow")?;
+        let (log, sent) = apply_from_afar(&site, &mirror::serve(&site.lab, site.archives())?)?;
+        assert_eq!(routes(&log), [0, 0, 5], "{log}");
+        assert!(sent < fs::metadata(site.archives().join(ETCD))?.len(), "{sent} bytes");
+        site.down()
+    }
+
+    #[test]
+    fn a_slow_upload_continues_if_hosts_cannot_download() -> Outcome {
+        let (site, _) = site("closed")?;
+        let url = mirror::serve(&site.lab, site.archives())?;
+        let (_, port) = url.rsplit_once(':').ok_or("the mirror has no port")?;
+        for host in site.hosts() {
+            host.root_text(&["ip", "rule", "add", "ipproto", "6", "dport", port, "prohibit"])?;
+        }
+        let (log, _) = apply_from_afar(&site, &url)?;
+        assert_eq!(routes(&log), [5, 0, 0], "{log}");
+        // Only the CA's host has tried, with at most both of its archives.
+        assert!((1..=2).contains(&count(&log, &["falling back", "route=direct"])), "{log}");
+        site.down()
+    }
 
     #[test]
     fn archives_that_cannot_be_relayed_are_uploaded() -> Outcome {

@@ -11,7 +11,7 @@ use reqwest::Method;
 use runtime::progress::Progress;
 use sha2::{Digest, Sha256};
 
-use super::{Archive, Error, ExpectedChecksum, retries::Retries, source};
+use super::{Archive, Error, ExpectedChecksum, source};
 
 /// Several times the size of the largest release.
 const MAX_ARCHIVE_MIB: usize = 256;
@@ -74,13 +74,7 @@ impl LockedArchive {
         url: &str,
         desired: &ExpectedChecksum,
     ) -> Result<Archive, Error> {
-        let mut retries = Retries::new();
-        loop {
-            match self.try_fill(client, url, desired).await {
-                Err(error) => retries.wait(error).await?,
-                filled => return filled,
-            }
-        }
+        source::with_retries(|| self.try_fill(client, url, desired)).await
     }
 
     async fn try_fill(

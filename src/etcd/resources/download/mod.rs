@@ -7,9 +7,8 @@
 mod cache;
 mod delivery;
 pub(crate) mod recompress;
-mod retries;
 pub(crate) mod settings;
-mod slow_uploads;
+pub(crate) mod slow_link;
 mod source;
 
 use std::{
@@ -168,7 +167,7 @@ pub(crate) struct Downloads {
     // and one checksum calculation.
     transfers: Mutex<BTreeMap<String, Arc<Transfer>>>,
     delivery: Delivery,
-    pub(crate) slow_uploads: slow_uploads::SlowUploads,
+    pub(crate) slow_link: slow_link::SlowLink,
 }
 
 /// What this process has learned about one archive.
@@ -202,14 +201,12 @@ impl Downloads {
             client: OnceCell::new(),
             transfers: Mutex::default(),
             delivery: Delivery::default(),
-            slow_uploads: slow_uploads::SlowUploads::default(),
+            slow_link: slow_link::SlowLink::default(),
         }
     }
 
-    /// A user who has chosen a route gets no advice about it.
-    pub(crate) fn with_delivery(self, chosen: Option<Delivery>) -> Self {
-        let Some(delivery) = chosen else { return self };
-        Self { delivery, slow_uploads: slow_uploads::SlowUploads::silent(), ..self }
+    pub(crate) fn with_delivery(self, delivery: Delivery) -> Self {
+        Self { delivery, ..self }
     }
 
     pub(crate) fn delivery(&self) -> Delivery {
@@ -220,6 +217,12 @@ impl Downloads {
     pub(crate) fn direct_url(&self, release: &Release) -> Option<String> {
         let has_url = !matches!(self.source, Source::Directory(_));
         (self.delivery == Delivery::Direct && has_url).then(|| self.source.url(release))
+    }
+
+    /// The URL from which hosts may download `release` if its upload is slow.
+    pub(crate) fn fallback_url(&self, release: &Release) -> Option<String> {
+        (self.delivery == Delivery::Auto && self.source.suits_hosts())
+            .then(|| self.source.url(release))
     }
 
     pub(crate) async fn transfer(&self, release: &Release) -> Arc<Transfer> {

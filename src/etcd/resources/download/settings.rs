@@ -34,11 +34,12 @@ pub(crate) struct Download {
     /// against its release's checksum file. Default: `ETCD_DOWNLOAD_SHA256SUMS`.
     #[tf(optional)]
     sha256sums: Attr<String>,
-    /// How archives reach hosts. `upload` sends them to every host over SSH. `relay` sends each
-    /// archive to one host, and the others fetch it from that host. `direct` lets hosts download
-    /// from the mirror or the release pages. With both, hosts also pass the helper to each other.
-    /// If a route fails, the provider falls back to the previous one in this list. Hosts always
-    /// verify the SHA-256. Default: `ETCD_DOWNLOAD_DELIVERY`, otherwise `upload`.
+    /// How archives reach hosts. `upload` sends them to every host over SSH. `auto` does the same,
+    /// but [if that is slow](platforms.md#hosts-behind-a-slow-link), hosts try the mirror or the
+    /// release pages. `relay` sends each archive to one host, and the others fetch it from that
+    /// host. `direct` lets hosts download from the start, and falls back to `relay`. With these
+    /// two, hosts also pass the helper to each other. Every route falls back to `upload`, and hosts
+    /// always verify the SHA-256. Default: `ETCD_DOWNLOAD_DELIVERY`, otherwise `auto`.
     #[tf(optional)]
     delivery: Attr<String>,
     /// Directory in which downloaded archives are cached. Default:
@@ -70,17 +71,16 @@ pub(crate) fn read_source(download: &Download) -> Source {
 }
 
 /// How archives reach hosts.
-pub(crate) fn read_delivery(
-    download: &Download,
-    diagnostics: &mut Diagnostics,
-) -> Option<Delivery> {
-    let text = or_variable(&download.delivery, "ETCD_DOWNLOAD_DELIVERY");
-    let delivery = text?.parse().map_err(|detail: String| {
+pub(crate) fn read_delivery(download: &Download, diagnostics: &mut Diagnostics) -> Delivery {
+    let Some(text) = or_variable(&download.delivery, "ETCD_DOWNLOAD_DELIVERY") else {
+        return Delivery::default();
+    };
+    text.parse().unwrap_or_else(|detail: String| {
         let error =
             Diagnostic::error("Invalid download.delivery or ETCD_DOWNLOAD_DELIVERY", detail);
         diagnostics.push(error.at(EtcdConfig::DOWNLOAD.member(Download::DELIVERY)));
-    });
-    delivery.ok()
+        Delivery::default()
+    })
 }
 
 /// Reads the checksums that installed archives must match.

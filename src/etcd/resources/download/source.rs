@@ -1,10 +1,11 @@
 //! Where archives come from, and the one HTTP client that fetches them.
 
-use std::{path::PathBuf, time::Duration};
+use std::{net::IpAddr, path::PathBuf, time::Duration};
 
-use reqwest::{Method, StatusCode};
+use backon::{ExponentialBuilder, Retryable as _};
+use reqwest::{Method, StatusCode, Url};
 
-use super::{Error, Release, retries::Retries};
+use super::{Error, Release};
 use formats::{
     endpoint::{Endpoint, has_scheme},
     text::trim_value,
@@ -42,6 +43,23 @@ impl Source {
         }
     }
 
+    /// Whether hosts may be told of it unasked: it has no credentials, and is the same server for
+    /// them as for the controller.
+    pub(super) fn suits_hosts(&self) -> bool {
+        let base = match self {
+            Self::Upstream => return true,
+            Self::Directory(_) => return false,
+            Self::Mirror(base) => base,
+        };
+        let Ok(url) = Url::parse(base) else { return false };
+        let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
+        let is_local = match host.parse::<IpAddr>() {
+            Ok(ip) => ip.to_canonical().is_loopback() || ip.is_unspecified(),
+            Err(_) => host.trim_end_matches('.').rsplit('.').next() == Some("localhost"),
+        };
+        !is_local && url.username().is_empty() && url.password().or_else(|| url.query()).is_none()
+    }
+
     pub(super) fn url(&self, release: &Release) -> String {
         match self {
             Self::Mirror(base) => format!("{base}/{}", release.mirror_path()),
@@ -64,15 +82,28 @@ pub(super) fn client() -> Result<reqwest::Client, http::Error> {
     http::client(STALL_TIMEOUT, None)
 }
 
+/// Four attempts, far enough apart for a mirror to restart or recover from overload.
+const BACKOFF: ExponentialBuilder =
+    ExponentialBuilder::new().with_min_delay(Duration::from_millis(250)).with_max_times(3);
+
+/// Connection failures and timeouts are not retried, because waiting for them has already taken
+/// long enough.
+pub(super) async fn with_retries<T, F>(attempt: impl FnMut() -> F) -> Result<T, Error>
+where
+    F: Future<Output = Result<T, Error>>,
+{
+    let is_transient = |error: &Error| match error {
+        Error::Fetch { source, .. } => !source.is_connect() && !source.is_timeout(),
+        Error::Status { status, .. } => matches!(status, 408 | 429 | 500 | 502..=504),
+        _ => false,
+    };
+    let attempts = attempt.retry(BACKOFF).when(is_transient);
+    attempts.notify(|error, _| tracing::warn!(%error, "retrying the download")).await
+}
+
 /// Checks that `url` exists.
 pub(super) async fn head(client: &reqwest::Client, url: &str) -> Result<(), Error> {
-    let mut retries = Retries::new();
-    loop {
-        match send_request(client, Method::HEAD, url).await {
-            Ok(_) => return Ok(()),
-            Err(error) => retries.wait(error).await?,
-        }
-    }
+    with_retries(|| send_request(client, Method::HEAD, url)).await.map(drop)
 }
 
 /// Far larger than any release's checksum file.
@@ -80,23 +111,17 @@ const MAX_TEXT_MIB: usize = 1;
 
 /// The text at `url`.
 pub(super) async fn text(client: &reqwest::Client, url: &str) -> Result<String, Error> {
-    let mut retries = Retries::new();
-    loop {
-        let text = match send_request(client, Method::GET, url).await {
-            Ok(response) => match http::beginning(response, MAX_TEXT_MIB << 20).await {
-                (text, End::Whole) => Ok(planner::text::decode(text)),
-                (_, End::Cut) => {
-                    Err(Error::TooLarge { place: url.to_owned(), limit_mib: MAX_TEXT_MIB })
-                }
-                (_, End::Broken(error)) => Err(failed(url, error)),
-            },
-            Err(error) => Err(error),
-        };
-        match text {
-            Ok(text) => return Ok(text),
-            Err(error) => retries.wait(error).await?,
+    with_retries(|| async {
+        let response = send_request(client, Method::GET, url).await?;
+        match http::beginning(response, MAX_TEXT_MIB << 20).await {
+            (text, End::Whole) => Ok(planner::text::decode(text)),
+            (_, End::Cut) => {
+                Err(Error::TooLarge { place: url.to_owned(), limit_mib: MAX_TEXT_MIB })
+            }
+            (_, End::Broken(error)) => Err(failed(url, error)),
         }
-    }
+    })
+    .await
 }
 
 pub(super) fn failed(url: &str, source: reqwest::Error) -> Error {

@@ -241,7 +241,7 @@ async fn aborts_a_download_that_exceeds_the_size_limit() {
 fn hosts_download_only_on_request_and_only_from_a_url() {
     let url = |mirror: &str, delivery: &str| {
         let delivery = delivery.parse().expect("a delivery");
-        let downloads = Downloads::new(Source::parse(mirror), None).with_delivery(Some(delivery));
+        let downloads = Downloads::new(Source::parse(mirror), None).with_delivery(delivery);
         downloads.direct_url(&release())
     };
     assert_eq!(
@@ -252,4 +252,27 @@ fn hosts_download_only_on_request_and_only_from_a_url() {
     assert_eq!(url("https://mirror.example", "relay"), None);
     assert_eq!(url("https://mirror.example", "upload"), None);
     assert!("Direct".parse::<Delivery>().is_err());
+}
+
+#[test]
+fn by_default_hosts_learn_only_of_a_remote_source_without_credentials() {
+    let is_offered = |source, delivery| {
+        Downloads::new(source, None).with_delivery(delivery).fallback_url(&release()).is_some()
+    };
+    assert!(is_offered(Source::Upstream, Delivery::default()));
+    assert!(is_offered(Source::parse("http://10.0.1.2:8080/a"), Delivery::default()));
+    assert!(!is_offered(Source::Upstream, Delivery::Upload));
+    for mirror in [
+        "/srv/mirror",
+        "https://ops:secret@mirror.example",
+        "https://token@mirror.example",
+        "https://:token@mirror.example",
+        "https://mirror.example/?token=a",
+        "http://127.0.0.2:8080",
+        "http://[::1]:8080",
+        "http://0.0.0.0:8080",
+        "http://LOCALHOST:8080",
+    ] {
+        assert!(!is_offered(Source::parse(mirror), Delivery::default()), "{mirror}");
+    }
 }

@@ -365,7 +365,7 @@ pub(crate) async fn observe_all<K: ResourceType>(
     Ok((Observed::of(facts), failure))
 }
 
-/// Completes an apply, and adds what it has learned about the link to the hosts.
+/// Completes an apply.
 async fn finish<K: ResourceType>(
     setup: &Setup,
     change: &Change<K::Config>,
@@ -373,7 +373,6 @@ async fn finish<K: ResourceType>(
 ) -> Outcome<K::Config> {
     read_only::record::<K>(setup, change, &mut outcome).await;
     if let Setup::Ready(context) = setup {
-        outcome.diagnostics.extend(context.downloads.slow_uploads.warn());
         // A failed update must not forget the certificates that it has issued either.
         let id = outcome.state.as_ref().map(|state| state.common().id.or_default());
         let issued = take_issued(context, &id.unwrap_or_default());

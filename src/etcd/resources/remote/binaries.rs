@@ -1,7 +1,10 @@
 //! Installs the binaries of a release archive on a host, by the route that `download.delivery`
 //! prefers.
 
-use std::{net::IpAddr, sync::atomic::Ordering};
+use std::{
+    net::IpAddr,
+    sync::atomic::{AtomicU64, Ordering},
+};
 
 use host::proto::{InstallBinary, InstallHeader, InstallResponse, Link, Recompressed};
 use planner::{
@@ -17,13 +20,15 @@ use runtime::{
     executor::Ensure,
     progress::Progress,
 };
-use tokio::{io::AsyncRead, time::Instant};
+use tokio::{io::AsyncRead, time::timeout};
+use tokio_util::io::InspectReader;
 use tracing::{info, warn};
 
 use crate::{
     download::{
-        self, Architecture, Archive, Delivery, Downloads, Offer, Project, Release,
+        self, Architecture, Archive, Downloads, Offer, Project, Release,
         recompress::{self, Dictionary, Recompression},
+        slow_link::Verdict,
     },
     remote::{hosts::Hosts, requests::ensured},
 };
@@ -90,14 +95,7 @@ pub(crate) async fn install(
     let main = Route::prepare(hosts, key, installation).await?;
     let step = Installation { project: Project::Step, version: &version::STEP, ..*installation };
     let step = Box::pin(Route::prepare(hosts, key, &step));
-    let (of_main, of_step) = if main.downloads().delivery() == Delivery::Upload {
-        let of_step = async {
-            let step = step.await?;
-            if installation.defers_step_cli { Ok(None) } else { step.upload().await.map(Some) }
-        };
-        let (of_main, of_step) = tokio::join!(Box::pin(main.upload()), Box::pin(of_step));
-        (of_main?, of_step?)
-    } else {
+    let (of_main, of_step) = if main.downloads().delivery().relays() {
         let step = step.await?;
         let (of_main, of_step) = tokio::join!(Box::pin(main.download()), Box::pin(step.download()));
         let of_main = of_main?;
@@ -112,6 +110,13 @@ pub(crate) async fn install(
             None => Box::pin(main.relay(Some(&step))).await?,
         };
         (of_main, Some(of_step))
+    } else {
+        let of_step = async {
+            let step = step.await?;
+            if installation.defers_step_cli { Ok(None) } else { step.deliver().await.map(Some) }
+        };
+        let (of_main, of_step) = tokio::join!(Box::pin(main.deliver()), Box::pin(of_step));
+        (of_main?, of_step?)
     };
     let of_step = of_step.map_or(Ensure::NotNeeded, |response| ensured(response.outcome()));
     Ok(Installed {
@@ -171,18 +176,45 @@ impl<'a> Route<'a> {
         Ok(Self { hosts, key, address: installation.address, release, checksum, header })
     }
 
-    /// Uploads the archive as it is, unless it is already installed.
-    async fn upload(&self) -> Result<InstallResponse, HostError> {
+    /// Installs the archive without the help of another host, unless it is already installed.
+    async fn deliver(&self) -> Result<InstallResponse, HostError> {
         if let Some(response) = self.find_installed().await? {
             return Ok(response);
         }
+        let link = &self.downloads().slow_link;
+        let sent_bytes = AtomicU64::new(0);
+        let Some(download_url) = self.downloads().fallback_url(&self.release) else {
+            return self.upload(&sent_bytes).await;
+        };
+        let limit = if let Verdict::Slow(limit) = link.verdict() {
+            limit
+        } else {
+            let file = tokio::fs::metadata(self.archive().await?.path).await;
+            let size_bytes = file.map_or(0, |file| file.len());
+            tokio::select! {
+                response = Box::pin(self.upload(&sent_bytes)) => return response,
+                limit = link.detect(size_bytes, || sent_bytes.load(Ordering::Relaxed)) => limit,
+            }
+        };
+        let direct = InstallHeader { download_url, ..self.header.clone() };
+        if let Ok(response) = timeout(limit, Box::pin(self.try_without_upload(direct))).await
+            && let Some(response) = response?
+        {
+            return Ok(response);
+        }
+        link.record_failed_download();
+        self.upload(&sent_bytes).await
+    }
+
+    /// Uploads the archive as it is, and counts its bytes.
+    async fn upload(&self, sent_bytes: &AtomicU64) -> Result<InstallResponse, HostError> {
         let path = self.archive().await?.path;
         let file = tokio::fs::File::open(&path).await;
         let file = file.map_err(|source| download::Error::File { path, source })?;
-        let started = Instant::now();
-        let response = self.call(self.header.clone(), file).await?;
-        self.downloads().slow_uploads.record(started.elapsed());
-        Ok(response)
+        let count = |bytes: &[u8]| {
+            sent_bytes.fetch_add(bytes.len() as u64, Ordering::Relaxed);
+        };
+        Box::pin(self.call(self.header.clone(), InspectReader::new(file, count))).await
     }
 
     /// Lets the host download the archive if it needs to and may. Returns `None` if it still needs
@@ -218,7 +250,7 @@ impl<'a> Route<'a> {
                 has_failed.store(true, Ordering::Relaxed);
                 // A plain upload results in no offer, so other hosts need not wait for it.
                 drop(latest);
-                return self.upload().await;
+                return self.deliver().await;
             };
             drop(latest);
             let from_peer = InstallHeader {
