@@ -44,7 +44,8 @@ pub struct Connection {
     #[tf(optional, sensitive)]
     pub sudo_password: Attr<String>,
     /// Timeout of each connection attempt. Default: `"10s"`, except that a plan gives up after 4 s
-    /// on a directly reached host that does not accept the TCP connection.
+    /// on a directly reached host that does not accept the TCP connection. So does the clean-up of
+    /// such a host when it is replaced.
     #[tf(optional)]
     pub connect_timeout: Attr<String>,
     /// Path of an OpenSSH client configuration, such as `~/.ssh/config`, which supplies the

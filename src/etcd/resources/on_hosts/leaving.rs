@@ -34,9 +34,12 @@ pub(super) async fn check_leaving<K: ResourceType>(
     desired: &K::Desired,
     known: &Observed,
 ) -> Diagnostics {
-    let Ok(Some(previous)) = &leaving::<K>(context, change, desired) else {
+    let Ok(Some(mut previous)) = leaving::<K>(context, change, desired) else {
         return Diagnostics::new();
     };
+    // Whether a lost host has returned decides whether a quorum may be forced.
+    previous.hosts.set_patience(Patience::FullUnlessRecentlyFailed, |_| true);
+    let previous = &previous;
     let before = &previous.desired;
     let is_reachable = |key: &NodeKey| K::Desired::LEAVES_LAST && known.host(key).is_some();
     let declared_lost = desired.declared_lost(before);
