@@ -127,6 +127,12 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
         self.patience.extend(selected.map(|key| (key.clone(), patience)));
     }
 
+    /// Whether a connection to the host of this node has failed in the last minute.
+    pub fn has_just_failed(&self, key: &NodeKey) -> bool {
+        let target = self.targets.get(key);
+        target.is_some_and(|target| self.context.pool.is_overdue(target, Duration::MAX))
+    }
+
     /// Whether a plan must tolerate this error because the apply waits for the host. Core plans
     /// again right after it has created a machine, and that plan is indistinguishable from the
     /// first one.

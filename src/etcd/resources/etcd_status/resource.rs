@@ -170,7 +170,7 @@ impl Resource {
 fn cluster_request(desired: &etcd_cluster::Desired, key: &NodeKey) -> ObserveRequest {
     let request = EtcdCluster::request(desired, key, CheckStage::Read);
     let issuers = vec![desired.issuer.file_path()];
-    ObserveRequest { issuers, ..with_network(request, desired, key) }
+    ObserveRequest { issuers, ..with_network(request, desired, key, |_| true) }
 }
 
 /// Adds connectivity to the peers and the CA, a member's logged errors, and disk latency.

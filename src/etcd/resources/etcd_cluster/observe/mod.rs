@@ -170,7 +170,10 @@ async fn observe_nodes(
         for query in &mut request.etcd {
             query.lazy_alarms = !probes.commits;
         }
-        if probes.commits { request } else { with_network(request, desired, key) }
+        if probes.commits {
+            return request;
+        }
+        with_network(request, desired, key, |other| !hosts.has_just_failed(other))
     };
     let (facts, failures) = observe_hosts(hosts, &owner, limit, request).await;
     let mut observed = Observed::of(facts);
@@ -243,7 +246,7 @@ async fn add_members_in_rotation(
 
 /// The first round of [`refresh`], and what an `etcd_rbac` reads.
 pub(super) fn recorded_calls(desired: &Desired, key: &NodeKey) -> RecordedCalls {
-    let mut observe = with_network(request(desired, key), desired, key);
+    let mut observe = with_network(request(desired, key), desired, key, |_| true);
     observe.issuers = vec![desired.issuer.file_path()];
     observe.etcd.iter_mut().for_each(|query| query.lazy_alarms = true);
     // Listing all processes would reveal the settings of every etcd on the host, so a takeover
@@ -481,13 +484,15 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     }
 }
 
-/// Adds the probes of who answers where, which a refresh and `status` report.
+/// Adds the probes of who answers where, which a refresh and `status` report. A link counts only if
+/// both of its hosts are observed, so a node that is not `is_probed` saves the wait for a dead one.
 pub(crate) fn with_network(
     mut request: ObserveRequest,
     desired: &Desired,
     key: &NodeKey,
+    is_probed: impl Fn(&NodeKey) -> bool,
 ) -> ObserveRequest {
-    for (_, node) in desired.nodes.iter().filter(|(other, _)| *other != key) {
+    for (_, node) in desired.nodes.iter().filter(|(other, _)| *other != key && is_probed(other)) {
         request
             .handshakes
             .push(EtcdQuery { endpoint: desired.peer_url(node), ..as_peer(desired, key) });
