@@ -35,6 +35,7 @@ struct Incoming {
     chunks: Chunks,
     rest: Bytes,
     hasher: Hasher,
+    received_bytes: u64,
 }
 
 impl Read for Incoming {
@@ -45,6 +46,7 @@ impl Read for Incoming {
             };
             self.rest = chunk?;
             self.hasher.update(&self.rest);
+            self.received_bytes += self.rest.len() as u64;
         }
         let count = buffer.len().min(self.rest.len());
         buffer[..count].copy_from_slice(&self.rest.split_to(count));
@@ -87,7 +89,8 @@ pub(super) fn unpack(
     chunks: Chunks,
     to: &Path,
 ) -> Result<(), Failed> {
-    let mut incoming = Incoming { chunks, rest: Bytes::new(), hasher: Hasher::new() };
+    let mut incoming =
+        Incoming { chunks, rest: Bytes::new(), hasher: Hasher::new(), received_bytes: 0 };
     let result = if let Some(recompressed) = &header.recompressed {
         let dictionary = read_dictionary(root, recompressed)?;
         extract_recompressed(&header.binaries, &mut incoming, &dictionary, to)
@@ -103,6 +106,10 @@ pub(super) fn unpack(
     // Trailing bytes after the archive count towards the checksum.
     io::copy(&mut incoming, &mut io::sink())
         .map_err(|error| Failed::io("receiving the archive for", to, &error))?;
+    // A cancelled stream ends like a complete one.
+    if incoming.received_bytes < header.size_bytes {
+        return Err(Failed::new(Kind::NotYet, &header.directory, "the upload was cancelled"));
+    }
     let sha256 = incoming.hasher.finish();
     if header.recompressed.is_none() && sha256 != header.archive_sha256 {
         let expected = &header.archive_sha256;

@@ -2226,6 +2226,12 @@ pub struct InstallHeader {
     /// What follows, or what the peer offers, is the archive's tar file compressed with zstd. The controller has verified the archive.
     #[prost(message, optional, tag = "10")]
     pub recompressed: ::core::option::Option<Recompressed>,
+    /// How long the download from `download_url` may take; 0 for no limit.
+    #[prost(uint32, tag = "11")]
+    pub download_limit_s: u32,
+    /// The size of the archive that follows, if it is known. A shorter upload has been cancelled.
+    #[prost(uint64, tag = "12")]
+    pub size_bytes: u64,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

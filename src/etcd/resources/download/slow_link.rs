@@ -12,50 +12,53 @@ use tokio::time::sleep;
 
 /// The buffers of the connection fill at once, which says nothing about the link.
 const WARM_UP: Duration = Duration::from_millis(250);
-const SAMPLE: Duration = Duration::from_secs(1);
-/// An upload is slow if it needs more than this many further samples.
-const SLOW_SAMPLES: u32 = 5;
-/// A download may take as long as the upload would, and at least this long.
-const MIN_DOWNLOAD_LIMIT: Duration = Duration::from_secs(30);
+/// An upload is slow if its remainder needs more than this many seconds.
+const SLOW_S: u64 = 5;
+/// The shortest time limit of a download.
+const MIN_DOWNLOAD_LIMIT_S: u64 = 30;
 
 /// What this process has learned about its link to the hosts.
 #[derive(Debug, Default)]
 pub(crate) struct SlowLink(Mutex<Verdict>);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Verdict {
+enum Verdict {
     #[default]
     NotSlow,
-    /// Hosts download, each archive for at most this long.
-    Slow(Duration),
+    Slow {
+        bytes_per_s: u64,
+    },
     DownloadFailed,
 }
 
 impl SlowLink {
-    pub(crate) fn verdict(&self) -> Verdict {
-        *lock_ignoring_poison(&self.0)
+    /// For how many seconds a host should try to download an archive, if it should. That is longer
+    /// than the upload would take, because the slow link may be the hosts' own, which all their
+    /// downloads share.
+    pub(crate) fn download_limit_s(&self, size_bytes: u64) -> Option<u32> {
+        let Verdict::Slow { bytes_per_s } = *lock_ignoring_poison(&self.0) else { return None };
+        let limit_s = MIN_DOWNLOAD_LIMIT_S.max(4 * size_bytes / bytes_per_s);
+        Some(limit_s.try_into().unwrap_or(u32::MAX))
     }
 
     pub(crate) fn record_failed_download(&self) {
         *lock_ignoring_poison(&self.0) = Verdict::DownloadFailed;
     }
 
-    /// Completes when an upload turns out to be slow, and returns the limit for its download.
-    pub(crate) async fn detect(&self, size_bytes: u64, sent_bytes: impl Fn() -> u64) -> Duration {
+    /// Completes when this upload turns out to be slow, unless a download has failed.
+    pub(crate) async fn detect(&self, size_bytes: u64, sent_bytes: impl Fn() -> u64) {
         sleep(WARM_UP).await;
-        loop {
-            let before = sent_bytes();
-            sleep(SAMPLE).await;
-            let now = sent_bytes();
+        let buffered = sent_bytes();
+        for elapsed_s in 1.. {
+            sleep(Duration::from_secs(1)).await;
+            let sent = sent_bytes();
+            let bytes_per_s = (sent - buffered) / elapsed_s;
             // Without progress, the host is waiting for another installation of the archive.
-            let samples = size_bytes.saturating_sub(now).checked_div(now - before).unwrap_or(0);
-            let samples = u32::try_from(samples).unwrap_or(u32::MAX);
+            let remaining_s = size_bytes.saturating_sub(sent).checked_div(bytes_per_s);
             let mut verdict = lock_ignoring_poison(&self.0);
-            if *verdict == Verdict::NotSlow && samples > SLOW_SAMPLES {
-                *verdict = Verdict::Slow(MIN_DOWNLOAD_LIMIT.max(SAMPLE * samples));
-            }
-            if let Verdict::Slow(limit) = *verdict {
-                return limit;
+            if remaining_s > Some(SLOW_S) && *verdict != Verdict::DownloadFailed {
+                *verdict = Verdict::Slow { bytes_per_s };
+                return;
             }
         }
     }
@@ -67,22 +70,26 @@ mod tests {
 
     use super::*;
 
-    /// The limit for the download of 20 MB, of which the buffers take 2 MB.
-    async fn limit(link: &SlowLink, bytes_per_ms: u64) -> Option<Duration> {
+    /// Whether an upload of 20 MB is given up. The buffers take 2 MB of it.
+    async fn is_slow(link: &SlowLink, bytes_per_ms: u64) -> bool {
         let started = Instant::now();
         let elapsed_ms = || u64::try_from(started.elapsed().as_millis()).expect("a minute");
         let detection = link.detect(20_000_000, || 2_000_000 + bytes_per_ms * elapsed_ms());
-        timeout(Duration::from_mins(1), detection).await.ok()
+        timeout(Duration::from_mins(1), detection).await.is_ok()
     }
 
     #[tokio::test(start_paused = true)]
     async fn only_an_upload_that_progresses_slowly_gives_way_to_a_download() {
         let link = SlowLink::default();
-        assert_eq!(limit(&link, 10_000).await, None);
-        assert_eq!(limit(&link, 0).await, None);
-        assert_eq!(link.verdict(), Verdict::NotSlow);
-        assert_eq!(limit(&link, 100).await, Some(Duration::from_secs(178)));
+        assert!(!is_slow(&link, 10_000).await && !is_slow(&link, 0).await);
+        assert_eq!(link.download_limit_s(10_000_000), None);
+
+        assert!(is_slow(&link, 100).await);
+        assert_eq!(link.download_limit_s(10_000_000), Some(400));
+        assert!(!is_slow(&link, 10_000).await, "another host's fast upload continues");
+
         link.record_failed_download();
-        assert_eq!(limit(&link, 100).await, None);
+        assert!(!is_slow(&link, 100).await);
+        assert_eq!(link.download_limit_s(10_000_000), None);
     }
 }

@@ -20,7 +20,7 @@ use runtime::{
     executor::Ensure,
     progress::Progress,
 };
-use tokio::{io::AsyncRead, time::timeout};
+use tokio::io::AsyncRead;
 use tokio_util::io::InspectReader;
 use tracing::{info, warn};
 
@@ -28,7 +28,6 @@ use crate::{
     download::{
         self, Architecture, Archive, Downloads, Offer, Project, Release,
         recompress::{self, Dictionary, Recompression},
-        slow_link::Verdict,
     },
     remote::{hosts::Hosts, requests::ensured},
 };
@@ -182,39 +181,42 @@ impl<'a> Route<'a> {
             return Ok(response);
         }
         let link = &self.downloads().slow_link;
-        let sent_bytes = AtomicU64::new(0);
+        let file = tokio::fs::metadata(self.archive().await?.path).await;
+        let (size_bytes, sent_bytes) = (file.map_or(0, |file| file.len()), AtomicU64::new(0));
+        let upload = || Box::pin(self.upload(size_bytes, &sent_bytes));
         let Some(download_url) = self.downloads().fallback_url(&self.release) else {
-            return self.upload(&sent_bytes).await;
+            return upload().await;
         };
-        let limit = if let Verdict::Slow(limit) = link.verdict() {
-            limit
-        } else {
-            let file = tokio::fs::metadata(self.archive().await?.path).await;
-            let size_bytes = file.map_or(0, |file| file.len());
+        if link.download_limit_s(size_bytes).is_none() {
             tokio::select! {
-                response = Box::pin(self.upload(&sent_bytes)) => return response,
-                limit = link.detect(size_bytes, || sent_bytes.load(Ordering::Relaxed)) => limit,
+                response = upload() => return response,
+                () = link.detect(size_bytes, || sent_bytes.load(Ordering::Relaxed)) => {}
             }
-        };
-        let direct = InstallHeader { download_url, ..self.header.clone() };
-        if let Ok(response) = timeout(limit, Box::pin(self.try_without_upload(direct))).await
-            && let Some(response) = response?
-        {
-            return Ok(response);
         }
-        link.record_failed_download();
-        self.upload(&sent_bytes).await
+        if let Some(download_limit_s) = link.download_limit_s(size_bytes) {
+            let direct = InstallHeader { download_url, download_limit_s, ..self.header.clone() };
+            if let Some(response) = Box::pin(self.try_without_upload(direct)).await? {
+                return Ok(response);
+            }
+            link.record_failed_download();
+        }
+        upload().await
     }
 
     /// Uploads the archive as it is, and counts its bytes.
-    async fn upload(&self, sent_bytes: &AtomicU64) -> Result<InstallResponse, HostError> {
+    async fn upload(
+        &self,
+        size_bytes: u64,
+        sent_bytes: &AtomicU64,
+    ) -> Result<InstallResponse, HostError> {
         let path = self.archive().await?.path;
         let file = tokio::fs::File::open(&path).await;
         let file = file.map_err(|source| download::Error::File { path, source })?;
         let count = |bytes: &[u8]| {
             sent_bytes.fetch_add(bytes.len() as u64, Ordering::Relaxed);
         };
-        Box::pin(self.call(self.header.clone(), InspectReader::new(file, count))).await
+        let header = InstallHeader { size_bytes, ..self.header.clone() };
+        Box::pin(self.call(header, InspectReader::new(file, count))).await
     }
 
     /// Lets the host download the archive if it needs to and may. Returns `None` if it still needs

@@ -97,7 +97,11 @@ async fn fetch(root: &Root, header: &InstallHeader) -> io::Result<Spool> {
     let mut writer = spool::Writer::create(root)?;
     match &header.peer {
         Some(offer) => peer::fetch(offer, &mut writer).await?,
-        None => download(&header.download_url, &mut writer).await?,
+        None if header.download_limit_s == 0 => download(&header.download_url, &mut writer).await?,
+        None => {
+            let limit = Duration::from_secs(header.download_limit_s.into());
+            within(limit, download(&header.download_url, &mut writer)).await?;
+        }
     }
     let (spool, sha256) = writer.finish().await?;
     let expected = match &header.recompressed {

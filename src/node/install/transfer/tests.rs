@@ -86,6 +86,33 @@ async fn installs_a_download_only_if_its_checksum_matches() {
 }
 
 #[tokio::test]
+async fn a_cancelled_upload_is_no_checksum_mismatch() {
+    let whole = release();
+    let (result, is_installed) =
+        try_install_with(&whole[..20], |header| header.size_bytes = whole.len() as u64).await;
+    assert!(!is_installed);
+    property::assert_error(result, "the upload was cancelled");
+}
+
+#[tokio::test]
+async fn a_download_ends_at_its_limit() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let url = format!("http://{}/etcd.tar.gz", listener.local_addr().expect("an address"));
+    tokio::spawn(async move {
+        let (mut stream, _) = listener.accept().await?;
+        let mut lines = BufReader::new(&mut stream).lines();
+        while lines.next_line().await?.is_some_and(|line| !line.is_empty()) {}
+        stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\na").await?;
+        std::future::pending::<io::Result<()>>().await
+    });
+    let limited = |header: &mut InstallHeader| {
+        (header.download_url, header.download_limit_s) = (url, 1);
+    };
+    let (response, is_installed) = install_with(b"", limited).await;
+    assert_eq!((response.transfer_error.as_str(), is_installed), ("timed out after 1 s", false));
+}
+
+#[tokio::test]
 async fn shares_an_upload_with_hosts_that_have_the_token() {
     let share = |header: &mut InstallHeader| header.share_on = "127.0.0.1".to_owned();
     let (response, is_installed) = install_with(&release(), share).await;
