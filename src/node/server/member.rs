@@ -121,15 +121,16 @@ pub(super) async fn change_rbac(
     let call = Call::new("ChangeRbac", &request);
     let request = request.into_inner();
     let query = Arc::new(request.etcd.unwrap_or_default());
-    let connection = Arc::new(Box::pin(Connection::open(&service.root, &query)).await?);
+    let connection = Box::pin(Connection::open(&service.root, &query)).await;
+    let connection = connection.map(Arc::new);
     let updated = wire::MemberResponse { outcome: wire::Outcome::Updated.into() };
     for (completed, change) in (0..).zip(request.changes) {
         let subject = [&query.endpoint, change.action().as_str_name(), &change.user, &change.role];
         let subject: Vec<&str> = subject.into_iter().filter(|part| !part.is_empty()).collect();
         let call = call.clone().of("", &subject.join(" "));
-        let (connection, query) = (Arc::clone(&connection), Arc::clone(&query));
+        let (connection, query) = (connection.clone(), Arc::clone(&query));
         let work = move |root, _| async move {
-            let result = Box::pin(rbac::change(&root, &connection, &query, &change)).await;
+            let result = Box::pin(rbac::change(&root, &*connection?, &query, &change)).await;
             result.map(|()| updated).map_err(|failed| failed.after(completed))
         };
         service.change_async(call, work).await?;
