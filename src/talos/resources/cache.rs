@@ -99,9 +99,12 @@ fn prune(images: &Path) {
     };
     for entry in fs::read_dir(images).into_iter().flatten().flatten() {
         let path = entry.path().join("lock");
-        let is_abandoned =
-            File::open(&path).is_ok_and(|lock| is_old(&path) && lock.try_lock().is_ok());
-        if is_abandoned {
+        // The entry may have been used between the first check and the lock.
+        if is_old(&path)
+            && let Ok(lock) = File::open(&path)
+            && lock.try_lock().is_ok()
+            && is_old(&path)
+        {
             // Files are written only under the lock, so the entry is not in use.
             let _ = fs::remove_dir_all(entry.path());
         }
