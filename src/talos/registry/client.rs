@@ -182,9 +182,11 @@ impl Registries {
                 Ok(response)
                     if response.status() == StatusCode::UNAUTHORIZED && !is_authenticated =>
                 {
-                    is_authenticated = true;
                     match self.authenticate(call, response).await {
-                        Ok(()) => continue,
+                        Ok(()) => {
+                            is_authenticated = true;
+                            continue;
+                        }
                         Err(error) => (None, error),
                     }
                 }
@@ -196,7 +198,7 @@ impl Registries {
                     )
                     .await);
                 }
-                Ok(response) if is_transient(response.status()) => {
+                Ok(response) if response::is_transient(response.status()) => {
                     let pause = response::retry_after(response.headers());
                     let who = self.describe_credentials(call).await;
                     (pause, response::error(response, call.context(), who).await)
@@ -286,16 +288,18 @@ impl Registries {
             // The caller monitors the progress of a streamed body.
             sent.await
         } else {
-            let timeout = self.settings().timeout;
-            tokio::time::timeout(timeout, sent).await.map_err(|_| Error::TimedOut {
-                context: call.context(),
-                seconds: timeout.as_secs(),
-            })?
+            self.in_time(call, sent).await?
         };
         result.map_err(|source| Error::Unreachable {
             context: call.context(),
             source: source.without_url(),
         })
+    }
+
+    async fn in_time<F: Future>(&self, call: &Call<'_>, request: F) -> Result<F::Output, Error> {
+        let timeout = self.settings().timeout;
+        let result = tokio::time::timeout(timeout, request).await;
+        result.map_err(|_| Error::TimedOut { context: call.context(), seconds: timeout.as_secs() })
     }
 
     /// Responds to a 401 challenge by caching the authorization for the next attempt.
@@ -337,7 +341,7 @@ impl Registries {
                 let client = self.client(&endpoint);
                 let context = call.context();
                 let fetch = service.token(client, &credentials, &scopes, &context);
-                let (token, lifetime) = fetch.await?;
+                let (token, lifetime) = self.in_time(call, fetch).await??;
                 tokens.insert(host, &scopes, token::bearer(&token), Some(lifetime));
                 return Ok(());
             }
@@ -395,12 +399,6 @@ fn follow(attempt: redirect::Attempt<'_>) -> redirect::Action {
     }
 }
 
-fn is_transient(status: StatusCode) -> bool {
-    status == StatusCode::TOO_MANY_REQUESTS
-        || status == StatusCode::REQUEST_TIMEOUT
-        || status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED
-}
-
 /// Exponential backoff with jitter. The pause is between half and all of the backoff, so that
 /// requests that failed together do not retry together.
 fn pause(settings: &Settings, failures: u32) -> Duration {
@@ -446,9 +444,9 @@ mod tests {
 
     #[test]
     fn not_implemented_is_not_retried() {
-        assert!(is_transient(StatusCode::BAD_GATEWAY));
-        assert!(is_transient(StatusCode::TOO_MANY_REQUESTS));
-        assert!(!is_transient(StatusCode::NOT_IMPLEMENTED));
-        assert!(!is_transient(StatusCode::NOT_FOUND));
+        assert!(response::is_transient(StatusCode::BAD_GATEWAY));
+        assert!(response::is_transient(StatusCode::TOO_MANY_REQUESTS));
+        assert!(!response::is_transient(StatusCode::NOT_IMPLEMENTED));
+        assert!(!response::is_transient(StatusCode::NOT_FOUND));
     }
 }

@@ -81,6 +81,12 @@ impl ErrorBody {
     }
 }
 
+/// Whether the same request may succeed later.
+pub(crate) fn is_transient(status: StatusCode) -> bool {
+    matches!(status, StatusCode::TOO_MANY_REQUESTS | StatusCode::REQUEST_TIMEOUT)
+        || status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED
+}
+
 /// Truncates `text` to one line of printable characters.
 fn one_line(text: &str) -> String {
     let mut line: String = printable(text).chars().take(MAX_QUOTED_CHARS).collect();
@@ -142,10 +148,10 @@ pub(crate) fn from_body(
         StatusCode::TOO_MANY_REQUESTS => Error::RateLimited { context, retry_after },
         _ if is("TOOMANYREQUESTS") => Error::RateLimited { context, retry_after },
         _ if is("DENIED") => Error::Denied { context, who, message },
-        status if status.is_server_error() => {
+        status if is_transient(status) => {
             Error::Server { context, status: status.as_u16(), message }
         }
-        status if status.is_client_error() => {
+        status if status.is_client_error() || status.is_server_error() => {
             Error::Refused { context, status: status.as_u16(), codes, message }
         }
         status => Error::Protocol { context, what: format!("status {}", status.as_u16()) },

@@ -1,6 +1,8 @@
 //! Tokens that expire during a push, and tokens for repositories that do not exist yet.
 
-use registry::Error;
+use std::time::Duration;
+
+use registry::{Error, Keychain, Registries, Settings};
 
 use crate::{
     artifact, client,
@@ -61,4 +63,21 @@ async fn a_destination_that_denies_pull_access_is_read_with_push_access() {
     let tokens = requests.iter().filter(|head| head.starts_with("GET /token"));
     let asks_to_push: Vec<_> = tokens.map(|head| head.contains("push")).collect();
     assert_eq!(asks_to_push, [false, false, true]);
+}
+
+#[tokio::test]
+async fn retries_a_token_request_that_stalls_and_a_request_timeout() {
+    let server = Server::of([]).await;
+    let [challenge, _] = login(&server, "never sent");
+    server.then([challenge, Answer::silence()]);
+    server.then(login(&server, "second"));
+    server.then([408, 404].map(Answer::status));
+    let registries = Registries::new(Settings {
+        keychain: Keychain::anonymous(),
+        timeout: Duration::from_secs(2),
+        initial_backoff: Duration::from_millis(1),
+        ..Settings::default()
+    });
+    let read = registries.expect("valid settings").read(&tag(&server.host())).await;
+    assert!(matches!(read, Ok(None)), "{read:?}: {:#?}", server.requests());
 }
