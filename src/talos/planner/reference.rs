@@ -21,6 +21,16 @@ impl FactoryUrl {
         Endpoint::split(text)?.is_origin().then(|| Self(text.to_owned()))
     }
 
+    /// Why [`Self::parse`] has refused a text, without the password or token that it may contain.
+    pub fn refusal(text: &str) -> String {
+        let shown = text.rsplit_once('@').map_or(text, |(_, host)| host);
+        let shown = shown.split(['?', '#']).next().unwrap_or_default();
+        format!(
+            "\"{shown}\" must consist of only a scheme and a host, such as {PUBLIC_FACTORY}. Set \
+             credentials in the provider's factory block."
+        )
+    }
+
     /// The URL without a trailing slash.
     pub fn as_str(&self) -> &str {
         &self.0

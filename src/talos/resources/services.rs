@@ -187,8 +187,7 @@ fn read_factory(block: &FactoryBlock, diagnostics: &mut Diagnostics) -> Settings
     let place = TalosConfig::FACTORY;
     let url = block.url.as_deref().unwrap_or(PUBLIC_FACTORY);
     let url = FactoryUrl::parse(url).unwrap_or_else(|| {
-        let detail = format!("\"{url}\" is not a URL such as {PUBLIC_FACTORY}.");
-        report_invalid(place, FactoryBlock::URL, detail, diagnostics);
+        report_invalid(place, FactoryBlock::URL, FactoryUrl::refusal(url), diagnostics);
         FactoryUrl::parse(PUBLIC_FACTORY).expect("the public factory has a URL")
     });
     check_base(place.member(FactoryBlock::URL), url.as_str(), diagnostics);

@@ -87,16 +87,7 @@ pub(super) fn factory(
     if let Some(url) = &url {
         check_base(Config::FACTORY_URL, url.as_str(), diagnostics);
     } else {
-        // The URL may contain a password.
-        let shown = text.rsplit_once('@').map_or(text, |(_, host)| host);
-        diagnostics.error(
-            Config::FACTORY_URL,
-            "Invalid URL",
-            format!(
-                "\"{shown}\" must consist of only a scheme and a host, such as {PUBLIC_FACTORY}. \
-                 Set credentials in the provider's factory block."
-            ),
-        );
+        diagnostics.error(Config::FACTORY_URL, "Invalid URL", FactoryUrl::refusal(text));
     }
     let schematic = match config.schematic.known() {
         Some(yaml) => raw_schematic(config, yaml, diagnostics),

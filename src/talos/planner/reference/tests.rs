@@ -125,3 +125,11 @@ fn parses_factory_urls() {
         assert_eq!(url.as_ref().map(FactoryUrl::host), host, "{text}");
     }
 }
+
+#[test]
+fn a_refused_factory_url_is_shown_without_its_credentials() {
+    for text in ["ops:planted@a.test", "http://planted@a.test", "https://a.test/?token=planted"] {
+        assert_eq!(FactoryUrl::parse(text), None);
+        assert!(!FactoryUrl::refusal(text).contains("planted"), "{text}");
+    }
+}
