@@ -66,7 +66,7 @@ impl Call<'_> {
             ("GET", ["cluster", "resources"]) => Ok(Reply::data(self.resources(subject))),
             (_, ["cluster", "firewall", rest @ ..]) => firewall::answer(&self, subject, rest),
             (_, ["cluster", "sdn", rest @ ..]) => sdn::answer(&self, subject, rest),
-            ("GET", ["cluster", "tasks"]) => Ok(Reply::data(json!(self.tasks(subject, |_| true)))),
+            ("GET", ["cluster", "tasks"]) => Ok(Reply::data(json!(self.cluster_tasks(subject)))),
             ("GET", ["storage"]) => Ok(Reply::data(self.storages(subject))),
             ("GET", ["storage", id]) => self.configuration(subject, id),
             (_, ["nodes", node, rest @ ..]) => {
@@ -150,7 +150,13 @@ impl Call<'_> {
                 download::start(cluster, subject, node, id, query.clone())
             }
             ("GET", ["tasks"]) => {
-                let of_node = self.tasks(subject, |task| task.upid.node == node);
+                // By default, only finished tasks are listed (pve-manager, `PVE/API2/Tasks.pm`).
+                let is_listed = |task: &Task| match query.get("source").map(String::as_str) {
+                    Some("all") => true,
+                    Some("active") => !task.has_ended(),
+                    _ => task.has_ended(),
+                };
+                let of_node = self.tasks(subject, |task| task.upid.node == node && is_listed(task));
                 let total = of_node.len();
                 Ok(Reply::part(json!(of_node), total))
             }
@@ -338,6 +344,14 @@ impl Call<'_> {
             .filter(|task| expected(task) && self.may_read(subject, task).is_ok())
             .map(|task| task.listed())
             .collect()
+    }
+
+    /// This list compares the caller with a task's user, without its token, so a token matches none
+    /// (pve-manager, `PVE/API2/Cluster.pm`).
+    fn cluster_tasks(&self, subject: &Subject) -> Vec<Value> {
+        let is_auditor = self.cluster.require_any(subject, "/", &["Sys.Audit"]).is_ok();
+        let is_own = |task: &Task| subject.token.is_none() && task.owner.user == subject.user;
+        self.tasks(subject, |task| is_auditor || is_own(task))
     }
 
     /// A task is accessible to the user who started it, and to the owner of the token that did.

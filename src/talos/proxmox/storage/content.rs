@@ -80,7 +80,7 @@ impl Client {
         while found.as_ref().is_some_and(|volume| volume.size_bytes < size_bytes) {
             // The tasks are listed before the files, so that a copy cannot finish unnoticed between
             // the two requests.
-            let tasks = self.running_tasks("imgcopy").await.unwrap_or_default();
+            let tasks = self.running_tasks(node, "imgcopy").await.unwrap_or_default();
             delays.wait().await;
             let again = self.find(node, storage, content, file_name).await?;
             if tasks.is_empty() && again == found {

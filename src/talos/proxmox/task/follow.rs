@@ -35,7 +35,7 @@ struct Line {
     t: String,
 }
 
-/// An entry of the cluster's task list.
+/// An entry of a task list.
 #[derive(Deserialize)]
 struct Listed {
     upid: Upid,
@@ -171,10 +171,21 @@ impl Client {
         log.iter().rev().find_map(|line| percent_of(line))
     }
 
-    /// The running tasks of this type on all nodes, as far as the caller may see them.
-    pub(crate) async fn running_tasks(&self, kind: &str) -> Result<Vec<Upid>, Error> {
-        let call = Call::get("list the tasks", &["cluster", "tasks"]);
-        let tasks: Vec<Listed> = self.get(&call).await?;
+    /// The running tasks of this type on the node that receives the requests for `node`, and on all
+    /// others as far as the caller may see them. In the cluster's list, a token without
+    /// `Sys.Audit` sees not even its own (pve-manager, `PVE/API2/Cluster.pm`).
+    pub(crate) async fn running_tasks(&self, node: &str, kind: &str) -> Result<Vec<Upid>, Error> {
+        let operation = "list the tasks";
+        let own = Call::get(operation, &["nodes", "localhost", "tasks"])
+            .of_node(node)
+            .query(&[("source", "active")]);
+        let mut tasks: Vec<Listed> = self.get(&own).await?;
+        let others: Vec<Listed> = self.get(&Call::get(operation, &["cluster", "tasks"])).await?;
+        for task in others {
+            if tasks.iter().all(|known| known.upid != task.upid) {
+                tasks.push(task);
+            }
+        }
         Ok(tasks
             .into_iter()
             .filter(|task| task.kind == kind && task.endtime.is_none())

@@ -351,7 +351,7 @@ impl Transfer<'_> {
             return;
         }
         let node = self.upload.node.as_str();
-        match self.client.running_tasks("imgcopy").await {
+        match self.client.running_tasks(node, "imgcopy").await {
             Ok(tasks) => {
                 // An upload through another node runs its task on that node, whose name is unknown.
                 let is_candidate =
