@@ -68,6 +68,7 @@ impl Error {
         E: StdError + ProvideErrorMetadata + 'static,
         R: std::fmt::Debug + HttpStatus,
     {
+        let message = error.as_service_error().and_then(E::message).unwrap_or_default();
         let (status, code) = match error {
             SdkError::ServiceError(context) => (context.raw().status(), context.err().code()),
             SdkError::ResponseError(context) => (context.raw().status(), None),
@@ -77,7 +78,7 @@ impl Error {
             SdkError::DispatchFailure(_) if mentions_credentials(error) => ErrorKind::NoCredentials,
             SdkError::TimeoutError(_) | SdkError::DispatchFailure(_) => ErrorKind::Unreachable,
             _ if mentions_credentials(error) && code.is_none() => ErrorKind::NoCredentials,
-            _ => kind(code.unwrap_or_default(), status),
+            _ => kind(code.unwrap_or_default(), message, status),
         };
         let why = match (error, code) {
             (SdkError::ServiceError(context), Some(code)) => match context.err().message() {
@@ -185,8 +186,10 @@ fn mentions_credentials(error: &dyn StdError) -> bool {
 }
 
 /// Classifies the error codes of S3 and KMS (see "Error responses" in their API references).
-pub(crate) fn kind(code: &str, status: u16) -> ErrorKind {
+pub(crate) fn kind(code: &str, message: &str, status: u16) -> ErrorKind {
     match code {
+        // Amazon S3 has no code of its own for this.
+        "AccessDenied" if message.to_lowercase().contains("object lock") => ErrorKind::Locked,
         "RequestTimeTooSkewed" | "RequestExpired" => ErrorKind::Clock,
         "ExpiredToken" | "ExpiredTokenException" | "TokenRefreshRequired" => ErrorKind::Expired,
         "AccessDenied"
@@ -233,8 +236,15 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_locked_object_is_not_a_denial() {
+        let locked = "Access Denied because object protected by object lock.";
+        assert_eq!(kind("AccessDenied", locked, 403), ErrorKind::Locked);
+        assert_eq!(kind("AccessDenied", "Access Denied", 403), ErrorKind::Denied);
+    }
+
+    #[test]
     fn an_archived_object_is_not_a_denial() {
-        let archived = Error::new(kind("InvalidObjectState", 403), "reading", "it is archived");
+        let archived = Error::new(kind("InvalidObjectState", "", 403), "reading", "it is archived");
         assert!(archived.hint().contains("aws s3api restore-object"));
     }
 }

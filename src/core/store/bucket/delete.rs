@@ -196,7 +196,7 @@ impl Bucket {
         if let Some(first) = failures.find(|failure| failure.code() != Some("NoSuchKey")) {
             let code = first.code().unwrap_or_default();
             return Err(Error::new(
-                error::kind(code, 0),
+                error::kind(code, first.message().unwrap_or_default(), 0),
                 self.doing("deleting", first.key().unwrap_or_default()),
                 first.message().unwrap_or(code),
             ));
