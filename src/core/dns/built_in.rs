@@ -17,7 +17,7 @@ use hickory_resolver::{
         op::Query,
         rr::{Name, RecordType},
     },
-    system_conf::read_system_conf,
+    system_conf,
 };
 use tokio::time::timeout;
 
@@ -31,11 +31,39 @@ pub(crate) fn lookup(host: &str) -> BoxFuture<'_, io::Result<Vec<IpAddr>>> {
         if !listed.is_empty() {
             return Ok(listed);
         }
-        let (config, options) = read_system_conf()
+        let (config, options) = read_configuration()
             .map_err(|error| io::Error::other(format!("/etc/resolv.conf is unusable: {error}")))?;
         let answer = timeout(TIMEOUT, ask_in_order(&config, options, host)).await;
         answer.unwrap_or(Err(NetError::Timeout)).map_err(io::Error::other)
     })
+}
+
+#[cfg(not(target_os = "linux"))]
+fn read_configuration() -> Result<(ResolverConfig, ResolverOpts), NetError> {
+    Ok(system_conf::read_system_conf()?)
+}
+
+#[cfg(target_os = "linux")]
+fn read_configuration() -> Result<(ResolverConfig, ResolverOpts), NetError> {
+    parse_configuration(&std::fs::read("/etc/resolv.conf").unwrap_or_default())
+}
+
+/// As in glibc, a file without a name server means the local one. hickory drops the zone of a
+/// link-local server, and cannot reach it then, so such a server is skipped.
+#[cfg(target_os = "linux")]
+fn parse_configuration(text: &[u8]) -> Result<(ResolverConfig, ResolverOpts), NetError> {
+    let (config, options) = system_conf::parse_resolv_conf(text).or_else(|_| {
+        system_conf::parse_resolv_conf([text, b"\nnameserver 127.0.0.1\n"].concat())
+    })?;
+    let mut servers = config.name_servers().to_vec();
+    servers.retain(|server| !matches!(server.ip, IpAddr::V6(ip) if ip.is_unicast_link_local()));
+    if servers.is_empty() {
+        let cause = "it has only link-local name servers. Add another one, or list the name in \
+                     /etc/hosts";
+        return Err(io::Error::other(cause).into());
+    }
+    let (domain, search) = (config.domain().cloned(), config.search().to_vec());
+    Ok((ResolverConfig::from_parts(domain, search, servers), options))
 }
 
 fn lookup_in_hosts_file(hosts: &Hosts, host: &str) -> Vec<IpAddr> {
@@ -207,6 +235,20 @@ mod tests {
         let slow =
             answering(ResponseCode::NoError, NEXT_SERVER_DELAY + NEXT_SERVER_DELAY / 4).await;
         assert!(resolves([slow, answering(ResponseCode::NXDomain, Duration::ZERO).await]).await);
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn a_file_without_a_usable_server_means_the_local_one_or_names_the_cause() {
+        let servers = |text: &str| {
+            let (config, _) =
+                parse_configuration(text.as_bytes()).map_err(|why| why.to_string())?;
+            Ok::<_, String>(Vec::from_iter(config.name_servers().iter().map(|server| server.ip)))
+        };
+        assert_eq!(servers("search corp.test"), Ok(vec![Ipv4Addr::LOCALHOST.into()]));
+        let link_local = "nameserver fe80::1%eth0\n";
+        assert_eq!(servers(&format!("{link_local}nameserver {ADDRESS}")), Ok(vec![ADDRESS.into()]));
+        assert!(servers(link_local).is_err_and(|why| why.contains("link-local")));
     }
 
     #[test]
