@@ -59,11 +59,15 @@ resource "proxmox_virtual_environment_vm" "node" {
     type = "l26"
   }
 
-  # Requires the qemu-guest-agent extension in the image. Each refresh waits for the agent's addresses, which nothing uses, so
-  # the default timeout of 15 minutes would delay the replacement of a hung VM.
+  # Requires the qemu-guest-agent extension in the image. Nothing uses the agent's addresses, so nothing waits for them. A VM
+  # that was created without wait_for_ip keeps that, and the default timeout of 15 minutes would delay its replacement.
   agent {
     enabled = true
     timeout = "5s"
+
+    wait_for_ip {
+      disabled = true
+    }
   }
 
   cpu {
@@ -150,6 +154,7 @@ resource "proxmox_virtual_environment_vm" "node" {
     # at a time. With any change of a disk, the provider detaches those that it did not create, such as persistent volumes.
     ignore_changes = [
       cdrom[0].file_id, node_name, disk, efi_disk[0].datastore_id, initialization[0].datastore_id, network_device,
+      agent[0].wait_for_ip,
     ]
 
     precondition {

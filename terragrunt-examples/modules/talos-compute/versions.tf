@@ -3,7 +3,7 @@ terraform {
   required_providers {
     proxmox = {
       source  = "bpg/proxmox"
-      version = ">= 0.80.0, < 1.0.0"
+      version = ">= 0.111.1, < 1.0.0"
     }
   }
 }
