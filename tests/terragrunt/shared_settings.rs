@@ -124,3 +124,21 @@ fn rolling_upgrades_are_inherited_only_with_health_checks() -> Outcome {
     }
     Ok(())
 }
+
+#[test]
+fn rolling_upgrades_must_be_chosen_except_without_health_checks_or_for_a_destroy() -> Outcome {
+    let mut tree = Tree::new()?;
+    tree.edit("common/clusters.hcl", "rolling_upgrades = true", "")?;
+    tree.pretend_artifacts()?;
+    let unit = "clusters/cluster-103/bootstrap";
+    let plan = tree.terragrunt(unit, &["plan", "-no-color"])?;
+    assert!(!plan.is_ok(), "{plan}");
+    plan.expect_output("With true, an apply upgrades and reboots the nodes");
+    plan.expect_output("on all nodes at once");
+
+    tree.set("TALOS_PROTECTED", "false");
+    tree.terragrunt(unit, &["plan", "-destroy", "-no-color"])?.expect_ok();
+    add(&tree, "clusters/cluster-103/cluster.hcl", "health_checks = false")?;
+    tree.terragrunt(unit, &["plan", "-no-color"])?.expect_ok();
+    Ok(())
+}

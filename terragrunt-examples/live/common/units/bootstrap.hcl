@@ -14,6 +14,14 @@ locals {
   rollout_settings = [local.cluster, local.own][local.health_checks ? 0 : 1]
   rolling_upgrades = try(coalesce(tobool(local.rollout_settings.rolling_upgrades)), false)
 
+  # Neither value is a safe default.
+  lacks_choice = local.health_checks && local.contacts_nodes && lookup(local.cluster, "rolling_upgrades", null) == null
+  choices = join(" ", [
+    "Nothing was run, because rolling_upgrades is not set in common/clusters.hcl or clusters/${local.unit}/cluster.hcl.",
+    "With true, an apply upgrades and reboots the nodes, one at a time.",
+    "With false, it never upgrades Talos, and changes Kubernetes and the configuration on all nodes at once.",
+  ])
+
   # Only a plan or an apply contacts the nodes.
   contacts_nodes = contains(["plan", "apply"], get_terraform_command()) && !local.talos.destroys
   scope          = local.contacts_nodes && (local.health_checks || local.rolling_upgrades) ? "nodes" : "state"
@@ -74,11 +82,13 @@ dependency "compute" {
 }
 
 inputs = {
+  # HCL has no function that raises an error, but a failed conversion prints its argument.
+  health_checks = local.lacks_choice ? tobool(local.choices) : local.health_checks
+
   cluster_name     = local.cluster.cluster_name
   cilium_version   = local.talos.versions.cilium_version
   machine_ids      = dependency.compute.outputs.machine_ids
   talos_version    = dependency.config.outputs.talos_version
-  health_checks    = local.health_checks
   rolling_upgrades = local.rolling_upgrades
   variables_file   = local.variables_file
 
