@@ -40,6 +40,10 @@ if [ -n "${SSH_KNOWN_HOSTS:-}" ]; then
 fi
 unset SSH_PRIVATE_KEY SSH_BACKUP_KEY SSH_KNOWN_HOSTS
 export ETCD_SECRETS_DIRECTORY=$scratch
+if [ -n "${REGISTRY_TOKEN:-}" ]; then
+  (umask 077 && printf '%s\n' "$REGISTRY_TOKEN" >"$scratch/registry-token")
+fi
+unset REGISTRY_TOKEN
 for name in $(compgen -e | grep '^TFVARS_'); do
   unit=$(tr 'A-Z_' 'a-z-' <<<"${name#TFVARS_}")
   (umask 077 && printf '%s\n' "${!name}" >"$scratch/$unit.tfvars")

@@ -66,6 +66,7 @@ fn the_helper_interface_is_fresh_on_both_ends() {
         .bytes(".etcd_node.v1.InstallRequest")
         .bytes(".etcd_node.v1.StageSnapshotRequest")
         .bytes(".etcd_node.v1.ReadSnapshotResponse")
+        .bytes(".etcd_node.v1.StageLayoutsRequest")
         .bytes(".etcd_node.v1.BuildImageEvent")
         .bytes(".etcd_node.v1.SealCaResponse")
         .bytes(".etcd_node.v1.PlaceCaRequest");

@@ -20,7 +20,7 @@ use crate::{
 
 /// The calls that the model refuses, so that no simulated run can depend on them. Only commands
 /// read keys and logs, and they are tested on real hosts. The others involve no state of a cluster.
-const EXCLUDED: [&str; 9] = [
+const EXCLUDED: [&str; 10] = [
     "BuildImage",
     "ProbeEngine",
     "PutKeys",
@@ -30,6 +30,7 @@ const EXCLUDED: [&str; 9] = [
     "ReadUsage",
     "RunEtcdctl",
     "ShareHelper",
+    "StageLayouts",
 ];
 
 #[test]

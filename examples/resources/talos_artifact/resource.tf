@@ -38,7 +38,7 @@ resource "talos_artifact" "frr" {
   talos_version = "v1.11.5"
   mode          = "imager"
 
-  # For a private image, use an OCI layout on the build host: "oci:/srv/images/talos-frr-extension-v1.0.18".
+  # A private image needs `docker login` only on the machine that runs the apply.
   extension_images = ["registry.example.org/infra/talos-frr-extension:v1.0.18"]
 
   builder {

@@ -319,6 +319,19 @@ impl Node {
         self.send("StageSnapshot", client.stage_snapshot(ReceiverStream::new(receiver)), feed).await
     }
 
+    /// Streams a tar file of OCI layouts to a build host, and returns their directory there.
+    pub async fn stage_layouts(
+        &self,
+        archive: impl AsyncRead + Send + Unpin,
+    ) -> Result<String, NodeError> {
+        let message = |chunk| crate::proto::StageLayoutsRequest { chunk };
+        let (sender, receiver) = tokio::sync::mpsc::channel(4);
+        let feed = feed(sender, message(Bytes::new()), archive, message);
+        let mut client = self.client();
+        let call = client.stage_layouts(ReceiverStream::new(receiver));
+        Ok(self.send("StageLayouts", call, feed).await?.directory)
+    }
+
     /// Waits for the response to a call whose request is still being streamed.
     async fn send<T>(
         &self,

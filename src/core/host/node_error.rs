@@ -76,6 +76,7 @@ fn activity(call: &str) -> &'static str {
         "InstallData" => "installing the restored data",
         "DiscardStaged" => "deleting the staged data",
         "ProbeEngine" => "checking the container engine",
+        "StageLayouts" => "sending the images for the build",
         "BuildImage" => "building the image",
         _ => "an operation",
     }

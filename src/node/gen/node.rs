@@ -524,6 +524,14 @@ pub mod node_server {
             tonic::Response<::messages::ProbeEngineResponse>,
             tonic::Status,
         >;
+        /// Receives the images for the next BuildImage of this connection, which deletes them.
+        async fn stage_layouts(
+            &self,
+            request: tonic::Request<tonic::Streaming<::messages::StageLayoutsRequest>>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::StageLayoutsResponse>,
+            tonic::Status,
+        >;
         /// Server streaming response type for the BuildImage method.
         type BuildImageStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<::messages::BuildImageEvent, tonic::Status>,
@@ -3251,6 +3259,54 @@ pub mod node_server {
                                 max_encoding_message_size,
                             );
                         let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/etcd_node.v1.Node/StageLayouts" => {
+                    #[allow(non_camel_case_types)]
+                    struct StageLayoutsSvc<T: Node>(pub Arc<T>);
+                    impl<
+                        T: Node,
+                    > tonic::server::ClientStreamingService<
+                        ::messages::StageLayoutsRequest,
+                    > for StageLayoutsSvc<T> {
+                        type Response = ::messages::StageLayoutsResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<
+                                tonic::Streaming<::messages::StageLayoutsRequest>,
+                            >,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::stage_layouts(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = StageLayoutsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.client_streaming(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)

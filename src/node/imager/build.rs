@@ -6,22 +6,15 @@ use super::{
     engine::{self, Engine},
     event::Events,
     request::BuildSpec,
+    staged::Staged,
     workspace::{self, Workspace},
 };
 use crate::{
-    disk_space,
     failure::Failed,
     files::root::Root,
-    proto::{BuildImageRequest, build_image_event::Phase, failure::Kind},
-    state::{
-        ledger::Ledger,
-        lock,
-        uninstall::{BUILDS, remove_helper_if_unused},
-    },
+    proto::{BuildImageRequest, build_image_event::Phase},
+    state::{ledger::Ledger, lock, uninstall::remove_helper_if_unused},
 };
-
-/// Space for an ISO and the temporary files of xz and mkisofs.
-const SPACE_BYTES: u64 = 2 << 30;
 
 pub(crate) struct Built {
     pub(crate) output: String,
@@ -32,10 +25,12 @@ pub(crate) struct Built {
 pub(crate) fn build(
     root: &Root,
     request: BuildImageRequest,
+    staged: Vec<Staged>,
     operator: &str,
     events: &Events,
 ) -> Result<Built, Failed> {
     let result = prepare_and_run(root, request, operator, events);
+    drop(staged);
     // A failed cleanup only wastes space, so it does not fail the build.
     let _ = uninstall_if_unused(root, operator);
     result
@@ -50,7 +45,7 @@ fn prepare_and_run(
     let spec = BuildSpec::new(root, request)?;
     let engine = engine::find(root, &spec.engine)?;
     let _ = workspace::sweep(root, operator, |name| engine.remove_container(name));
-    check_space(root)?;
+    workspace::check_space(root)?;
     let workspace = Workspace::new(root, operator)?;
     let result = attempt(&spec, &workspace, &engine, events);
     if result.is_err() {
@@ -86,21 +81,4 @@ fn uninstall_if_unused(root: &Root, operator: &str) -> Result<(), Failed> {
     let _lock = lock::host(root, operator)?;
     remove_helper_if_unused(root, &Ledger::load(root)?)?;
     Ok(())
-}
-
-fn check_space(root: &Root) -> Result<(), Failed> {
-    let directory = root.at(BUILDS);
-    let free = disk_space::free_bytes(&directory);
-    if free >= SPACE_BYTES {
-        return Ok(());
-    }
-    let free = free >> 20;
-    let needed = SPACE_BYTES >> 20;
-    let shown = directory.display();
-    Err(Failed::new(
-        Kind::DiskFull,
-        shown.to_string(),
-        format!("the build needs {needed} MiB in {shown}, but only {free} MiB are free"),
-    )
-    .hint("Free up space on the build host. The build did not start."))
 }

@@ -10,11 +10,13 @@ mod line;
 mod process;
 mod progress;
 mod request;
+mod staged;
 mod workspace;
 
 pub(crate) use build::{Built, build};
 pub(crate) use engine::probe;
 pub(crate) use event::{Events, Stream};
+pub(crate) use staged::Staged;
 
 #[cfg(test)]
 mod fake_engine;

@@ -11,6 +11,7 @@ use std::{
 
 use super::request::BuildSpec;
 use crate::{
+    disk_space,
     failure::Failed,
     files::root::Root,
     proto::failure::Kind,
@@ -20,6 +21,26 @@ use crate::{
         uninstall::BUILDS,
     },
 };
+
+/// Space for an ISO and the temporary files of xz and mkisofs.
+const SPACE_BYTES: u64 = 2 << 30;
+
+pub(super) fn check_space(root: &Root) -> Result<(), Failed> {
+    let directory = root.at(BUILDS);
+    let free = disk_space::free_bytes(&directory);
+    if free >= SPACE_BYTES {
+        return Ok(());
+    }
+    let free = free >> 20;
+    let needed = SPACE_BYTES >> 20;
+    let shown = directory.display();
+    Err(Failed::new(
+        Kind::DiskFull,
+        shown.to_string(),
+        format!("the build needs {needed} MiB in {shown}, but only {free} MiB are free"),
+    )
+    .hint("Free up space on the build host. The build did not start."))
+}
 
 #[derive(Debug)]
 pub(super) struct Workspace {
@@ -85,7 +106,12 @@ impl Workspace {
         .output(&names.join("\n"))
     }
 
-    pub(super) fn remove(self) -> Result<(), Failed> {
+    /// The directory, without the prefix of the [`Root`].
+    pub(super) fn path(&self) -> String {
+        format!("{BUILDS}/{}", self.directory.file_name().unwrap_or_default().display())
+    }
+
+    pub(super) fn remove(&self) -> Result<(), Failed> {
         remove(&self.directory)
     }
 }

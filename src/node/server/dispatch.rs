@@ -555,6 +555,13 @@ impl Node for Service {
         Ok(Response::new(task.await.map_err(|error| panicked("ProbeEngine", error))??))
     }
 
+    async fn stage_layouts(
+        &self,
+        request: Request<Streaming<wire::StageLayoutsRequest>>,
+    ) -> Answer<wire::StageLayoutsResponse> {
+        image::stage_layouts(self, request).await
+    }
+
     async fn build_image(
         &self,
         request: Request<wire::BuildImageRequest>,

@@ -23,11 +23,13 @@ pub(crate) struct Service {
     pub(super) root: Root,
     held: Arc<lock::HeldLocks>,
     in_flight: InFlight,
+    /// The images for the builds that this connection is about to start.
+    pub(super) staged: Arc<std::sync::Mutex<Vec<crate::imager::Staged>>>,
 }
 
 impl Service {
     pub(crate) fn new(root: Root) -> Self {
-        Self { root, held: Arc::default(), in_flight: InFlight::new() }
+        Self { root, held: Arc::default(), in_flight: InFlight::new(), staged: Arc::default() }
     }
 
     pub(crate) fn in_flight(&self) -> InFlight {

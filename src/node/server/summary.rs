@@ -125,6 +125,12 @@ impl Summary for BackUpResponse {
     }
 }
 
+impl Summary for crate::proto::StageLayoutsResponse {
+    fn summary(&self) -> Option<String> {
+        Some(format!("received images in {}", self.directory))
+    }
+}
+
 impl Summary for Built {
     fn summary(&self) -> Option<String> {
         let Self { output, size_bytes } = self;

@@ -18,6 +18,7 @@ mod credentials;
 mod digest;
 mod endpoint;
 mod error;
+mod export;
 mod image;
 mod manifest;
 mod progress;
@@ -35,6 +36,7 @@ pub use client::{Registries, Settings};
 pub use credentials::{Credentials, CredentialsError, CredentialsFileError, HelperError, Keychain};
 pub use digest::{Digest, DigestError, Hasher};
 pub use error::{Error, ImageError, RequestContext};
+pub use export::PlatformImage;
 pub use image::Image;
 pub use manifest::{
     Body, Descriptor, ImageManifest, Index, Manifest, ManifestError, Platform, media_type,

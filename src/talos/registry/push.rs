@@ -201,7 +201,7 @@ impl Registries {
         Ok(image)
     }
 
-    async fn must_read(&self, reference: &Reference) -> Result<Manifest, Error> {
+    pub(crate) async fn must_read(&self, reference: &Reference) -> Result<Manifest, Error> {
         let manifest = self.read(reference).await?;
         manifest.ok_or_else(|| Error::NotFound {
             context: crate::error::RequestContext {

@@ -24,6 +24,14 @@ use super::{
 };
 use crate::context::Context;
 
+/// Images that the controller has pulled for a build.
+pub(super) struct Layouts {
+    /// The name of each layout, and the reference of its image.
+    pub(super) images: Vec<(String, String)>,
+    /// A tar file with a directory for each name.
+    pub(super) archive: File,
+}
+
 /// A host with a container engine.
 pub(super) struct Builder {
     hosts: Hosts<Context>,
@@ -57,6 +65,24 @@ impl Builder {
             key: NodeKey::parse(name).expect("it is a node key"),
             engine: config.engine.or_default(),
         })
+    }
+
+    /// Sends the layouts for the next build, and returns the inputs that refer to them.
+    pub(super) async fn stage(
+        &self,
+        inputs: &ImagerInputs,
+        layouts: Option<Layouts>,
+    ) -> Result<ImagerInputs, HostError> {
+        let Some(Layouts { images, archive }) = layouts else { return Ok(inputs.clone()) };
+        let archive = Progress::bytes("sending the images to the build host").reader(archive, None);
+        let staged = self.hosts.node(&self.key).await?.stage_layouts(archive).await;
+        let directory = staged.map_err(|source| HostError::Call {
+            key: self.key.clone(),
+            source: Box::new(source),
+        })?;
+        Ok(images.iter().fold(inputs.clone(), |inputs, (name, image)| {
+            inputs.with_layout(image, &format!("{directory}/{name}"))
+        }))
     }
 
     /// Builds `output` and writes it to `to`, leaving nothing on the host. Also returns whether the

@@ -28,6 +28,9 @@ pub(crate) enum ArtifactError {
     Image(#[from] cache::Error),
     #[error("the operation on the build host failed")]
     Builder(#[from] HostError),
+    /// A failed build, with a sentence for each image that the controller could not deliver.
+    #[error("the build failed")]
+    Build { error: Box<Self>, undelivered: Vec<String> },
     #[error(
         "the provider has no proxmox block, and the environment does not set PROXMOX_VE_ENDPOINT \
          and credentials"
@@ -93,6 +96,7 @@ impl ArtifactError {
             Self::Registry(error) => diagnostics::chain(&**error),
             Self::Image(error) => diagnostics::chain(error),
             Self::Builder(error) => error.line(),
+            Self::Build { error, .. } => error.line(),
             other => other.to_string(),
         }
     }
@@ -154,6 +158,7 @@ impl ArtifactError {
                 "add a proxmox block with endpoint and api_token to the provider.".to_owned()
             }
             Self::Refused { hint, .. } => hint.clone(),
+            Self::Build { error, .. } => error.hint(),
             Self::Builder(_) | Self::Wait(_) => String::new(),
         }
     }
@@ -166,6 +171,7 @@ impl ArtifactError {
             Self::Factory(_) => Some(Config::FACTORY_URL.into()),
             Self::Proxmox(_) | Self::NoProxmox => Some(proxmox_attribute()),
             Self::Builder(error) => Some(builder_attribute(error)),
+            Self::Build { error, .. } => error.attribute(),
             Self::Refused { place, .. } => place.map(Path::from),
             Self::Registry(_) | Self::Image(_) | Self::Wait(_) => None,
         }
@@ -252,6 +258,11 @@ impl ToDiagnostic for ArtifactError {
     fn diagnostic(&self, summary: impl Into<String>) -> Diagnostic {
         if let Self::Builder(error) = self {
             return error.diagnostic(summary).at(builder_attribute(error));
+        }
+        if let Self::Build { error, undelivered } = self {
+            let mut diagnostic = error.diagnostic(summary.into());
+            diagnostic.cause = format!("{}\n\n{}", diagnostic.cause, undelivered.join(" "));
+            return diagnostic;
         }
         Diagnostic::error(summary, sentence(&self.line()))
             .at(self.attribute().unwrap_or_default())

@@ -46,4 +46,5 @@ jobs:
           AWS_SECRET_ACCESS_KEY: ${{ secrets.AWS_SECRET_ACCESS_KEY }}
           SSH_PRIVATE_KEY: ${{ secrets.BUILDER_SSH_KEY }}
           SSH_BACKUP_KEY: ${{ secrets.READ_ONLY_SSH_KEY }}
+          REGISTRY_TOKEN: ${{ secrets.REGISTRY_TOKEN }}
           PROXMOX_VE_API_TOKEN: ${{ secrets.PROXMOX_VE_API_TOKEN }}

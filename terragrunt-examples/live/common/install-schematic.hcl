@@ -52,4 +52,7 @@ locals {
   iso_name             = "talos-frr-${local.versions.talos_version}-${local.versions.talos_platform}-${local.versions.talos_architecture}.iso"
   artifact_repository  = "registry.example.org/infra/talos-frr-images"
   build_host           = ""
+
+  # The absolute path of the registry's CA certificate, if the system does not trust it.
+  registry_ca_file = null
 }

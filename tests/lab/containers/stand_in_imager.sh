@@ -25,7 +25,11 @@ argument() {
 }
 if [ "$kind" = - ]; then
     # A profile as we write it: one line of JSON, of which the pairs of texts matter here.
-    pairs=$(tr '{}[],' '\n\n\n\n\n' | sed -n 's/^"\([A-Za-z]*\)":"\(.*\)"$/\1 \2/p')
+    profile=$(cat)
+    case "$profile" in
+    *'"baseInstaller":{"ociPath"'*) fail "failed to parse image reference" ;; # `outInstaller`
+    esac
+    pairs=$(echo "$profile" | tr '{}[],' '\n\n\n\n\n' | sed -n 's/^"\([A-Za-z]*\)":"\(.*\)"$/\1 \2/p')
     while read -r key value; do
         case "$key" in
         baseProfileName) kind=$value ;;
@@ -34,6 +38,17 @@ if [ "$kind" = - ]; then
         imageRef) pulls "$value" ;;
         ociPath)
             [ -f "$value/oci-layout" ] || fail "no layout at $value"
+            # The imager selects the image by the platform in the index (`ContainerAsset.pullFromOCI`).
+            if [ -f "$value/index.json" ]; then
+                case $(cat "$value/index.json") in
+                *"\"architecture\":\"$arch\""*) ;;
+                *) fail "no image for $arch in $value" ;;
+                esac
+                for blob in "$value"/blobs/sha256/*; do
+                    [ "$(sha256sum "$blob" | cut -c 1-64)" = "${blob##*/}" ] || fail "$blob is corrupt"
+                    echo "blob ${blob##*/}" >&2
+                done
+            fi
             echo "using OCI image from $value..." >&2
             ;;
         esac

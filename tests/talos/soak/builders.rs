@@ -25,9 +25,16 @@ fn reports_build_failures_and_leaves_nothing() -> Outcome {
     apply.expect_output("Error: extension frr needs Talos >= 9");
     assert_eq!(shop.changes()?, Vec::<String>::new());
 
-    let extension = "  extension_images = [\"ghcr.io/absent/frr:v1\"]\n";
+    let extension = "  extension_images = [\"ghcr.io/siderolabs/absent:v1\"]\n";
     shop.artifact(workdir, &format!("{extension}{image}"))?;
-    workdir.apply()?.expect_output("error pulling ghcr.io/absent/frr:v1: no route to host");
+    workdir.apply()?.expect_output("error pulling ghcr.io/siderolabs/absent:v1: no route to host");
+
+    // Neither the controller nor the imager can pull it.
+    let extension = "  extension_images = [\"127.0.0.1:1/absent:v1\"]\n";
+    shop.artifact(workdir, &format!("{extension}{image}"))?;
+    let apply = workdir.apply()?;
+    apply.expect_output("error pulling 127.0.0.1:1/absent:v1");
+    apply.expect_output("because this machine could not");
 
     let lines = format!("  extension_images = [\"oci:/srv/nothing\"]\n{image}");
     shop.artifact(workdir, &lines)?;

@@ -30,7 +30,7 @@ fn an_image_in_a_registry_is_built_once_for_all() -> Outcome {
     let shop = Workshop::new("imager")?;
     let scene = &shop.scene;
     let content = format!(
-        "{}  extension_images = [\"ghcr.io/example/frr:v1\"]\n  kernel_args = \
+        "{}  extension_images = [\"ghcr.io/siderolabs/frr:v1\"]\n  kernel_args = \
          [\"console=ttyS0\"]\n  meta = {{ \"10\" = \"x\" }}\n",
         shop.in_registry(),
     );

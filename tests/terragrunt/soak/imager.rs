@@ -3,8 +3,10 @@
 
 use std::{collections::BTreeSet, error::Error, fs, os::unix::fs::PermissionsExt as _};
 
+use base64::{Engine as _, engine::general_purpose::STANDARD};
 use lab::{Home, Host, Lab, Release, Spec, containers::build_host};
-use registries::{Options, RegistryServer};
+use registries::{Login, Options, PASSWORD, RegistryServer, USER};
+use registry::{Image, Keychain, Progress, Registries, Settings};
 use serde_json::json;
 use tests::Outcome;
 
@@ -12,13 +14,15 @@ use super::artifacts::Works;
 use crate::tree::{Tree, files};
 
 /// A mock container engine on the Terragrunt machine that records its arguments.
+/// [`Shop::push_extension`] does its push.
 const ENGINE: &str = "#!/bin/sh\necho \"$*\" >>\"$0.arguments\"\n";
 /// The location of the mock imager.
 const IMAGER: &str = "ghcr.io/siderolabs/imager:v1.11.5";
 const IMAGE_MIB: u32 = 3;
 const ISO: &str = "talos-frr-v1.11.5-nocloud-amd64.iso";
 
-/// A tree in mode imager, with a build host and a registry.
+/// A tree in mode imager, with a build host, and a registry that requires a login and has a private
+/// CA.
 struct Shop {
     works: Works,
     lab: Lab,
@@ -28,7 +32,8 @@ struct Shop {
 impl Shop {
     fn new() -> Result<Self, Box<dyn Error>> {
         let mut works = Works::new()?;
-        let registry = works.runtime.block_on(RegistryServer::start(Options::default()));
+        let options = Options { login: Login::Basic, has_tls: true, ..Options::default() };
+        let registry = works.runtime.block_on(RegistryServer::start(options));
         let name = format!("extension-{}", std::process::id());
         let hosts = vec![build_host::spec(Release::Bookworm)];
         let lab = Lab::up(&Home::open()?, &Spec::ephemeral(&name, hosts))?;
@@ -37,6 +42,15 @@ impl Shop {
         host.root_text(&["podman", "tag", build_host::IMAGE, IMAGER])?;
 
         let tree = &mut works.tree;
+        let auth = STANDARD.encode(format!("{USER}:{PASSWORD}"));
+        let login = json!({ "auths": { registry.host(): { "auth": auth } } });
+        fs::write(tree.live("config.json"), login.to_string())?;
+        tree.set("DOCKER_CONFIG", &tree.live("").display().to_string());
+        fs::write(tree.live("registry-ca.pem"), registry.ca_pem().ok_or("a CA")?)?;
+        tree.set_schematic(
+            "registry_ca_file",
+            &tree.live("registry-ca.pem").display().to_string(),
+        )?;
         let engine = tree.live("podman");
         fs::write(&engine, ENGINE)?;
         fs::set_permissions(&engine, fs::Permissions::from_mode(0o755))?;
@@ -67,6 +81,24 @@ impl Shop {
 
     fn host(&self) -> &Host {
         &self.lab.hosts()[0]
+    }
+
+    /// Pushes an image for two architectures. Returns the digests of their layers, amd64 first.
+    fn push_extension(&self, reference: &str) -> Result<[String; 2], Box<dyn Error>> {
+        let directory = tempfile::tempdir()?;
+        let [amd64, arm64] =
+            [b"amd64", b"arm64"].map(|content| [registries::layer(&[("manifest.yaml", content)])]);
+        registries::layout(directory.path(), &[("arm64", &arm64), ("amd64", &amd64)]);
+        let registries = Registries::new(Settings {
+            keychain: Keychain::file(self.works.tree.live("config.json")),
+            ca_pem: self.registry.ca_pem().map(Into::into),
+            ..Settings::default()
+        })?;
+        self.works.runtime.block_on(async {
+            let image = Image::open(directory.path()).await?;
+            registries.push(&image, &reference.parse()?, false, &Progress::silent()).await?;
+            Ok([amd64, arm64].map(|[layer]| registry::Digest::of(&layer.compressed).hex()))
+        })
     }
 
     /// The engine's invocations so far, one per line.
@@ -178,6 +210,9 @@ fn a_custom_extension_is_in_the_image_and_in_the_installer() -> Outcome {
     }
     assert_eq!(shop.reported(), Vec::<String>::new(), "a plan makes nothing");
 
+    let mut words = plan.text.split(['"', ' ', '\n']);
+    let planned = words.find(|word| word.starts_with(&repository)).ok_or("the extension")?;
+    let [own_layer, other_layer] = shop.push_extension(planned)?;
     let apply = tree.all("artifacts", &["apply", "-no-color"])?;
     apply.expect_ok();
     apply.expect_output("Succeeded 3");
@@ -201,15 +236,22 @@ fn a_custom_extension_is_in_the_image_and_in_the_installer() -> Outcome {
     // One ISO and one installer, of the same version and the same extensions in the same order.
     assert_eq!(shop.builds()?, 2);
     let log = fs::read_to_string(&log)?;
-    let mut extensions = extensions(tree)?;
-    extensions.push(extension.clone());
+    let extensions = extensions(tree)?;
     for (file, platform) in
         [("nocloud-amd64.iso", "platform: nocloud"), ("installer-amd64.tar", "platform: metal")]
     {
         let printed = printed(&log, file);
         assert_eq!(pulled(&printed), extensions, "{printed:?}");
         assert!(printed.iter().any(|line| line == platform), "{printed:?}");
+        // The private one comes last, from the controller.
+        let delivered = format!("using OCI image from /layouts/extension-{}...", extensions.len());
+        assert!(printed.contains(&delivered), "{printed:?}");
+        assert!(printed.contains(&format!("blob {own_layer}")), "{printed:?}");
+        assert!(!printed.contains(&format!("blob {other_layer}")), "{printed:?}");
     }
+    let leftovers =
+        format!("find / -xdev -name {own_layer}; grep -rl '{PASSWORD}' /etc /opt /var/lib");
+    assert_eq!(shop.host().root(&["sh", "-c", &leftovers])?.stdout, b"");
     let there = shop.works.proxmox.path("pve03", "resources", "iso", ISO);
     assert_eq!(fs::metadata(there)?.len(), u64::from(IMAGE_MIB) << 20);
     let iso = format!("resources:iso/{ISO}");

@@ -1559,6 +1559,33 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "ProbeEngine"));
             self.inner.unary(req, path, codec).await
         }
+        /// Receives the images for the next BuildImage of this connection, which deletes them.
+        pub async fn stage_layouts(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<
+                Message = ::messages::StageLayoutsRequest,
+            >,
+        ) -> std::result::Result<
+            tonic::Response<::messages::StageLayoutsResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/StageLayouts",
+            );
+            let mut req = request.into_streaming_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "StageLayouts"));
+            self.inner.client_streaming(req, path, codec).await
+        }
         /// Runs an image builder in a container, and streams its progress and then its output file. The
         /// build is cancelled if the caller disconnects, and leaves nothing behind.
         pub async fn build_image(

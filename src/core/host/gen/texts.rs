@@ -486,6 +486,11 @@ impl Sent for proto::ProbeEngineResponse {
         self.path.make_printable();
     }
 }
+impl Sent for proto::StageLayoutsResponse {
+    fn make_printable(&mut self) {
+        self.directory.make_printable();
+    }
+}
 impl Sent for proto::BuildImageEvent {
     fn make_printable(&mut self) {
         self.event.make_printable();

@@ -2074,6 +2074,20 @@ pub struct ProbeEngineResponse {
     #[prost(uint64, tag = "4")]
     pub free_bytes: u64,
 }
+/// A part of a tar file of OCI image layouts.
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StageLayoutsRequest {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub chunk: ::prost::bytes::Bytes,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StageLayoutsResponse {
+    /// Where it was unpacked.
+    #[prost(string, tag = "1")]
+    pub directory: ::prost::alloc::string::String,
+}
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct BuildImageRequest {

@@ -61,9 +61,11 @@ pub struct Config {
     #[tf(optional)]
     pub factory_url: Attr<String>,
     /// Container images of system extensions, as `REPOSITORY:TAG`, preferably pinned with
-    /// `@sha256:…`. Requires mode `imager`. The imager pulls them anonymously. For a private image
-    /// or an offline build, use `oci:/DIRECTORY`, an OCI image layout on the build host. Changes
-    /// inside that directory are not detected, so use a new path for new content.
+    /// `@sha256:…`. Requires mode `imager`. The provider pulls them with its own login and
+    /// CA, and sends them to the build host. The imager itself pulls those of
+    /// `ghcr.io/siderolabs`, and those that the provider cannot reach. `oci:/DIRECTORY` is an OCI
+    /// image layout on the build host, whose index must name the platform. Changes inside that
+    /// directory are not detected, so use a new path for new content.
     #[tf(optional)]
     pub extension_images: List<String>,
     /// Format of the boot image: `iso`, `qcow2` or `raw`. Use `none` to build only an installer.

@@ -32,7 +32,31 @@ pub(crate) fn layout_error(image: &str) -> Option<String> {
     })
 }
 
+/// Its images are public, so the imager pulls them itself.
+const OFFICIAL_REPOSITORIES: &str = "ghcr.io/siderolabs/";
+
 impl ImagerInputs {
+    /// The images of one run that may need the controller's login or CA, each with a name for its
+    /// layout. The imager has neither.
+    pub fn private_images(&self, output: ImagerOutput) -> Vec<(String, &str)> {
+        let mut images = self.named_images(output);
+        images.retain(|(_, image)| {
+            !image.starts_with(LAYOUT_PREFIX) && !image.starts_with(OFFICIAL_REPOSITORIES)
+        });
+        images
+    }
+
+    /// The same inputs for one run, with a layout on the build host in place of an image.
+    #[must_use]
+    pub fn with_layout(mut self, image: &str, path: &str) -> Self {
+        let overlay = self.overlay.iter_mut().map(|overlay| &mut overlay.image);
+        let all = self.extension_images.iter_mut().chain([&mut self.base_installer]).chain(overlay);
+        for own in all.filter(|own| *own == image) {
+            *own = format!("{LAYOUT_PREFIX}{path}");
+        }
+        self
+    }
+
     /// Layouts that one run reads.
     pub(super) fn layouts(&self, output: ImagerOutput) -> Vec<ImagerLayout> {
         let images = self.named_images(output).into_iter();
@@ -66,10 +90,16 @@ impl ImagerInputs {
             .named_images(output)
             .into_iter()
             .map(|(name, image)| {
-                let asset = if image.starts_with(LAYOUT_PREFIX) {
-                    json!({"ociPath": format!("{LAYOUT_MOUNT_DIRECTORY}/{name}")})
-                } else {
+                let path = format!("{LAYOUT_MOUNT_DIRECTORY}/{name}");
+                let asset = if !image.starts_with(LAYOUT_PREFIX) {
                     json!({"imageRef": image})
+                } else if name == "base-installer" {
+                    // The imager reads the layout, but names its output by the reference
+                    // (`outInstaller`).
+                    let reference = super::default_base_installer(&self.version);
+                    json!({"imageRef": reference, "ociPath": path})
+                } else {
+                    json!({"ociPath": path})
                 };
                 (name, asset)
             })

@@ -171,10 +171,10 @@ fn oci_layouts_are_passed_in_a_profile() {
     check(
         ImagerOutput::Installer,
         expect![[r#"
-        -
-        base-installer: /srv/layouts/installer-base
-        extension-1: /srv/layouts/frr
-        {"arch":"amd64","baseProfileName":"installer","customization":{"extraKernelArgs":["-console","console=ttyS0"]},"input":{"baseInstaller":{"ociPath":"/layouts/base-installer"},"overlayInstaller":{"imageRef":"ghcr.io/siderolabs/sbc-raspberrypi:v0.1.0"},"systemExtensions":[{"imageRef":"registry.example.org/infra/talos-frr-extension:v1.0.18"},{"ociPath":"/layouts/extension-1"}]},"overlay":{"image":{"imageRef":"ghcr.io/siderolabs/sbc-raspberrypi:v0.1.0"},"name":"rpi_generic","options":{"a":"b"}},"platform":"metal"}"#]],
+            -
+            base-installer: /srv/layouts/installer-base
+            extension-1: /srv/layouts/frr
+            {"arch":"amd64","baseProfileName":"installer","customization":{"extraKernelArgs":["-console","console=ttyS0"]},"input":{"baseInstaller":{"imageRef":"ghcr.io/siderolabs/installer-base:v1.11.5","ociPath":"/layouts/base-installer"},"overlayInstaller":{"imageRef":"ghcr.io/siderolabs/sbc-raspberrypi:v0.1.0"},"systemExtensions":[{"imageRef":"registry.example.org/infra/talos-frr-extension:v1.0.18"},{"ociPath":"/layouts/extension-1"}]},"overlay":{"image":{"imageRef":"ghcr.io/siderolabs/sbc-raspberrypi:v0.1.0"},"name":"rpi_generic","options":{"a":"b"}},"platform":"metal"}"#]],
     );
     // A run that reads no layout uses flags.
     inputs_by_flags();
@@ -186,4 +186,17 @@ fn inputs_by_flags() {
     let run = inputs.run(ImagerOutput::Iso, "nocloud");
     assert_eq!(run.arguments[0], "iso");
     assert!(run.input.is_empty() && run.layouts.is_empty());
+}
+
+#[test]
+fn only_images_that_may_be_private_become_layouts() {
+    let inputs = inputs();
+    let [(name, image)] = &inputs.private_images(ImagerOutput::Installer)[..] else {
+        panic!("the base installer is official, and the extension is not");
+    };
+    let delivered = inputs.clone().with_layout(image, &format!("/staged/{name}"));
+    assert_eq!(delivered.private_images(ImagerOutput::Installer), []);
+    let run = delivered.run(ImagerOutput::Installer, "metal");
+    assert_eq!(run.layouts[0].path, "/staged/extension-0");
+    assert!(!run.input.contains(image) && run.input.contains("installer-base"), "{}", run.input);
 }

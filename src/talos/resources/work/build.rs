@@ -31,9 +31,18 @@ impl ArtifactWork<'_> {
             found
         } else {
             let to = entry.partial_path();
+            let directory = to.parent().unwrap_or(&to);
+            let images = Box::pin(self.private_images(inputs, output, directory)).await?;
+            let inputs = &Box::pin(builder.stage(inputs, images.layouts)).await?;
             let limit = self.deadline.saturating_duration_since(Instant::now());
             let build = builder.build(inputs, output, platform, limit, &to);
-            let (fetched, is_compressed) = build.await?;
+            let (fetched, is_compressed) = match build.await {
+                Err(error) if !images.undelivered.is_empty() => {
+                    let undelivered = images.undelivered;
+                    return Err(ArtifactError::Build { error: Box::new(error), undelivered });
+                }
+                result => result?,
+            };
             entry.finish(fetched, is_compressed).await?
         };
         let done = StepOutcome { is_changed: true, ..StepOutcome::default() };

@@ -4,6 +4,7 @@ mod build;
 mod fetch;
 mod files;
 mod local;
+mod private_images;
 mod tags;
 
 use std::{

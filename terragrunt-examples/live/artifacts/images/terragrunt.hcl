@@ -29,6 +29,10 @@ generate "provider" {
     ${local.ssh.variable}
     provider "etcd" {
       ${indent(2, local.ssh.block)}
+
+      registry {
+        ca_file = ${jsonencode(lookup(local.schematic, "registry_ca_file", null))}
+      }
     }
   EOF
 }

@@ -6,6 +6,7 @@ include "root" {
 locals {
   overrides = read_terragrunt_config("../../common/environment.hcl").locals.overrides
   versions  = read_terragrunt_config("../../common/versions.hcl").locals
+  schematic = read_terragrunt_config("../../common/install-schematic.hcl").locals
   proxmox   = merge(read_terragrunt_config("../../common/proxmox.hcl").locals, local.overrides["proxmox"])
 }
 
@@ -23,6 +24,10 @@ generate "provider" {
         ca_file     = ${local.proxmox.ca_file == "" ? "null" : jsonencode(local.proxmox.ca_file)}
         fingerprint = ${local.proxmox.fingerprint == "" ? "null" : jsonencode(local.proxmox.fingerprint)}
         insecure    = ${local.proxmox.insecure}
+      }
+
+      registry {
+        ca_file = ${jsonencode(lookup(local.schematic, "registry_ca_file", null))}
       }
     }
   EOF

@@ -395,6 +395,13 @@ impl Node for Helper {
         self.unexpected("ProbeEngine")
     }
 
+    async fn stage_layouts(
+        &self,
+        _: Request<Streaming<wire::StageLayoutsRequest>>,
+    ) -> Answer<wire::StageLayoutsResponse> {
+        self.unexpected("StageLayouts")
+    }
+
     type BuildImageStream = tokio_stream::Empty<Result<wire::BuildImageEvent, Status>>;
 
     async fn build_image(
