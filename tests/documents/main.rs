@@ -78,7 +78,11 @@ fn subcategory(name: &str) -> &'static str {
         | "etcd_reissue_certificates"
         | "etcd_signed_certificate"
         | "etcd_step_ca" => "Certificates",
-        "etcd_backup_key" | "etcd_backup_schedule" | "etcd_backups" | "etcd_snapshot" => "Backups",
+        "etcd_backup_key"
+        | "etcd_backup_schedule"
+        | "etcd_backups"
+        | "etcd_secrets_backup"
+        | "etcd_snapshot" => "Backups",
         "schematic_id" | "talos_artifact" | "talos_artifact_copy" => "Talos",
         _ => panic!("{name} has no subcategory"),
     }
@@ -101,7 +105,8 @@ fn the_provider_has_its_page() {
     check("index.md", &page(&about, &EtcdProvider::new().schema()));
 }
 
-const NOT_IMPORTABLE: [&str; 2] = ["etcd_signed_certificate", "etcd_snapshot"];
+const NOT_IMPORTABLE: [&str; 3] =
+    ["etcd_secrets_backup", "etcd_signed_certificate", "etcd_snapshot"];
 
 #[test]
 fn every_resource_has_its_page_and_example() {

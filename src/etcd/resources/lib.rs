@@ -15,6 +15,7 @@ mod etcd_cluster;
 #[allow(clippy::mutable_key_type, reason = "the pin in a `Target` hashes by address")]
 mod etcd_discovery;
 mod etcd_rbac;
+mod etcd_secrets_backup;
 mod etcd_signed_certificate;
 mod etcd_snapshot;
 #[allow(clippy::mutable_key_type, reason = "the pin in a `Target` hashes by address")]

@@ -25,6 +25,7 @@ use crate::{
     etcd_cluster::{EtcdCluster, actions},
     etcd_discovery::{EtcdDiscovery, ListOnHosts},
     etcd_rbac::EtcdRbac,
+    etcd_secrets_backup::EtcdSecretsBackup,
     etcd_signed_certificate::EtcdSignedCertificate,
     etcd_snapshot::EtcdSnapshot,
     etcd_status::EtcdStatus,
@@ -113,6 +114,7 @@ impl Etcd {
             ),
             Arc::new(Typed::new(EtcdSignedCertificate(shared()))),
             Arc::new(Typed::new(EtcdBackupKey)),
+            Arc::new(Typed::new(EtcdSecretsBackup)),
             WithSsh::wrap(Typed::new(EtcdSnapshot::new(shared())), Role::Snapshot, &self.shared),
         ]
     }

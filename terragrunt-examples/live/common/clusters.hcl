@@ -11,4 +11,6 @@ locals {
   #   recipients = ["age1..."]
   #   s3         = { bucket = "acme-etcd", region = "eu-central-1" }
   # }
+  # The cluster's secrets are stored beside them, encrypted to another key.
+  # secrets_recipients = ["age1..."]
 }

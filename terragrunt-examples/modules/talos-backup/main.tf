@@ -141,6 +141,10 @@ resource "etcd_backup_schedule" "this" {
       condition     = var.settings == null || can(local.backup.s3.bucket)
       error_message = "backup needs s3, where the snapshot before an upgrade is stored, and from which a recovery reads."
     }
+    precondition {
+      condition     = local.stores_secrets || var.machine_secrets_version == null
+      error_message = "backup needs secrets_recipients, because a snapshot restores nothing without the cluster's secrets. Generate a second key pair with age-keygen, and add secrets_recipients = [\"age1...\"] beside backup."
+    }
   }
 }
 

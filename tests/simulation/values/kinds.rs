@@ -49,7 +49,7 @@ const KINDS: &[(Kind, &str)] = &[
     (Other, "name alias user username group node active_node gone_nodes proxmox.nodes instance"),
     (Other, "read_only_user"),
     (Other, "cluster provisioner provisioner_name common_name admin_user ssh_profile state_name"),
-    (Other, "confirm_recovery"),
+    (Other, "confirm_recovery content content_version"),
     (Other, "trigger triggers renew_trigger restart_trigger password_version password_versions"),
     (Other, "region kms_region kms_key_id sse_kms_key_id encrypters decrypters tags compression"),
     (Other, "server_side_encryption auto_compaction_mode client_admission converge delivery"),

@@ -38,6 +38,9 @@ pub(super) fn required(name: &str) -> Json {
         "etcd_client_certificate" => json!({ "name": "app", "cluster": null, "nodes": nodes }),
         "etcd_rbac" | "etcd_signed_certificate" => json!({ "cluster": null, "csr": null }),
         "etcd_backup_key" => json!({ "alias": "etcd", "decrypters": ["arn:aws:iam::1:role/ci"] }),
+        "etcd_secrets_backup" => json!({
+            "name": "luna", "recipients": [RECIPIENT], "content_version": "1", "s3": required("s3"),
+        }),
         "talos_artifact" => json!({ "talos_version": "1.11.5" }),
         "talos_artifact_copy" => json!({ "source": required("source"), "local_file": "/a.iso" }),
         "source" => json!({

@@ -93,6 +93,7 @@ pub async fn check_update(lifecycle: &mut Lifecycle) -> Outcome {
         "etcd_client_certificate" => ("key_mode", Value::string("0440")),
         "etcd_cluster" => ("snapshot_count", Value::integer(20_000)),
         "etcd_rbac" => ("enabled", Value::Bool(false)),
+        "etcd_secrets_backup" => ("content_version", Value::string("next")),
         "etcd_signed_certificate" => ("renew_trigger", Value::string("next")),
         "etcd_snapshot" => ("triggers", Value::object([("run", Value::string("next"))])),
         "etcd_step_ca" => ("max_lifetime", Value::string("30000h")),
@@ -106,6 +107,7 @@ pub async fn check_update(lifecycle: &mut Lifecycle) -> Outcome {
     let prior = &lifecycle.stored.state;
     let is_update = match name.as_str() {
         "etcd_backup_key" => planned != *prior && planned.get("arn") == prior.get("arn"),
+        "etcd_secrets_backup" => planned.get("location").is_unknown(),
         "etcd_signed_certificate" => planned.get("certificate").is_unknown(),
         "etcd_snapshot" => planned.get("path").is_unknown(),
         _ => {

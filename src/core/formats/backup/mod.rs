@@ -33,7 +33,7 @@ pub use job::{
 pub use key::{BackupKey, ObservedKey};
 pub use listed::Listed;
 pub use manifest::{FORMAT as MANIFEST_FORMAT, Manifest, Sealed};
-pub use name::{BackupName, CLAIMS, FINAL_NAME, SNAPSHOT_NAME, folder};
+pub use name::{BackupName, CLAIMS, FINAL_NAME, SNAPSHOT_NAME, folder, secrets_path};
 pub use newest::{BucketCopy, Decryption, NewestPoint};
 pub use record::{FORMAT as RECORD_FORMAT, Record};
 pub use restoration::{REVISION_BUMP, exceeds_quota, revision_flags};

@@ -30,6 +30,15 @@ pub fn folder(prefix: &str, cluster: &Name) -> String {
     format!("{prefix}{cluster}/")
 }
 
+/// The path of a set of secrets in its cluster's folder. Each encryption gives other bytes, so no
+/// path is used twice, even in a store without conditional writes. No retention deletes it.
+pub fn secrets_path(stored_s: i64, encrypted: &[u8]) -> String {
+    let stored =
+        OffsetDateTime::from_unix_timestamp(stored_s).unwrap_or(OffsetDateTime::UNIX_EPOCH);
+    let instant = stored.format(INSTANT).unwrap_or_default();
+    format!("secrets/{instant}-{}.age", &crate::digest::sha256(encrypted)[..8])
+}
+
 /// A backup in its cluster's folder: `2026/12/20261221T093000Z-0123456789abcdef-k8s`.
 ///
 /// The UID separates successive clusters with the same name. The schedule name ensures that a

@@ -40,7 +40,7 @@ terraform {
   }
 }
 
-# Inputs are passed in the environment, which is no place for the CA's key.
+# Inputs are passed in the environment, which is no place for the cluster's keys.
 generate "settings" {
   path              = "settings.auto.tfvars.json"
   if_exists         = "overwrite"
@@ -53,6 +53,13 @@ generate "settings" {
       endpoints      = [for node in dependency.config.outputs.nodes : node.address if node.role == "controlplane"]
       ca_certificate = dependency.config.outputs.client_configuration.ca_certificate
     }
+
+    machine_configuration = try(values(dependency.config.outputs.machine_configurations)[0], null)
+
+    # This public certificate is issued whenever the secrets are generated or imported. A patch of a secret needs allow_identity_change.
+    machine_secrets_version = sha256(jsonencode([
+      dependency.config.outputs.client_configuration.client_certificate, lookup(local.cluster, "allow_identity_change", null),
+    ]))
   })
 }
 
@@ -78,6 +85,6 @@ dependencies {
 dependency "config" {
   config_path = "${get_terragrunt_dir()}/../config"
 
-  mock_outputs                            = { nodes = {}, client_configuration = { ca_certificate = "mock-ca" } }
+  mock_outputs                            = { nodes = {}, client_configuration = { ca_certificate = "mock-ca", client_certificate = "mock-certificate" } }
   mock_outputs_allowed_terraform_commands = ["init", "validate", "plan", "show", "destroy"]
 }

@@ -18,7 +18,7 @@ locals {
   switches = ["bgp", "firewall", "health_checks", "rolling_upgrades"]
   supported = concat(local.required, local.switches, [
     "allow_identity_change", "artifact_overrides", "backup", "config_patches", "controlplane_patches", "drain_timeout", "install_disk",
-    "mesh_interface", "nameservers", "node_overrides", "proxmox_hostnames", "worker_patches",
+    "mesh_interface", "nameservers", "node_overrides", "proxmox_hostnames", "secrets_recipients", "worker_patches",
   ])
   network_required = ["bridge_public", "vlan_public", "public_mtu", "use_sdn"]
   network_defaults = { vlan_public = null, public_mtu = null, bridge_mesh = null, vlan_mesh = null, mesh_mtu = null, ipv6 = true }

@@ -6,6 +6,8 @@ variables {
     endpoints      = ["127.0.0.1"]
     ca_certificate = "-----BEGIN CERTIFICATE-----\ncm9vdA==\n-----END CERTIFICATE-----\n"
   }
+  secrets_recipients      = ["age1lggyhqrw2nlhcxprm67z43rta597azn8gknawjehu9d9dl0jq3yqqvfafg"]
+  machine_secrets_version = "1"
 }
 
 run "without_the_setting_nothing_is_scheduled" {
@@ -51,4 +53,61 @@ run "a_misspelt_secret_is_refused" {
     backup_secrets = { "ping.sucess_url" = "https://monitor.test" }
   }
   expect_failures = [var.backup_secrets]
+}
+
+run "a_caller_that_passes_the_secrets_needs_recipients" {
+  command = plan
+  variables {
+    secrets_recipients = []
+    backup = {
+      nodes      = { a = { host = "127.0.0.1", port = 1, address = "192.0.2.1" } }
+      recipients = ["age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"]
+      s3         = { bucket = "acme", region = "eu-central-1" }
+    }
+  }
+  expect_failures = [etcd_backup_schedule.this, check.backups_restore_alone]
+}
+
+run "any_other_caller_is_warned_and_stores_nothing" {
+  command = plan
+  variables {
+    secrets_recipients      = []
+    machine_secrets_version = null
+    backup = {
+      nodes      = { a = { host = "127.0.0.1", port = 1, address = "192.0.2.1" } }
+      recipients = ["age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"]
+      s3         = { bucket = "acme", region = "eu-central-1" }
+    }
+  }
+  expect_failures = [check.backups_restore_alone]
+  assert {
+    condition     = length(etcd_secrets_backup.this) == 0 && length(etcd_backup_schedule.this) == 1
+    error_message = "an existing schedule must stay as it is"
+  }
+}
+
+run "the_secrets_are_never_encrypted_to_a_recipient_of_the_backups" {
+  command = plan
+  variables {
+    secrets_recipients = ["# backups\nage1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p\n"]
+    backup = {
+      nodes      = { a = { host = "127.0.0.1", port = 1, address = "192.0.2.1" } }
+      recipients = ["age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"]
+      s3         = { bucket = "acme", region = "eu-central-1" }
+    }
+  }
+  expect_failures = [etcd_secrets_backup.this]
+}
+
+run "recipients_without_the_secrets_are_refused" {
+  command = plan
+  variables {
+    machine_secrets_version = null
+    backup = {
+      nodes      = { a = { host = "127.0.0.1", port = 1, address = "192.0.2.1" } }
+      recipients = ["age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"]
+      s3         = { bucket = "acme", region = "eu-central-1" }
+    }
+  }
+  expect_failures = [etcd_secrets_backup.this]
 }

@@ -30,6 +30,17 @@ pub(super) struct BackedUp {
     pub(super) site: Site,
 }
 
+fn age(binary: &str) -> Result<String, Box<dyn Error>> {
+    Ok(Program::newest("age")?.ensure(&Home::open()?)?.join(binary).display().to_string())
+}
+
+/// Writes an identity to the home directory, and returns its recipient.
+fn generate_identity(tree: &Tree, file: &str) -> Result<String, Box<dyn Error>> {
+    let printed = tree.shell("", &format!("{} -o ~/{file}", age("age-keygen")?))?.text;
+    let recipient = printed.split_whitespace().find(|word| word.starts_with("age1"));
+    Ok(recipient.ok_or("a public key")?.to_owned())
+}
+
 impl BackedUp {
     fn create(name: &str, controlplanes: u8) -> Result<Self, Box<dyn Error>> {
         let site = Site::new(name, vec![HostSpec::new(Release::Bookworm)])?;
@@ -52,13 +63,13 @@ impl BackedUp {
         tree.log_in(host);
         tree.set("TALOSCONFIG", &tree.live("talosconfig").display().to_string());
 
-        let keygen = Program::newest("age")?.ensure(&Home::open()?)?.join("age-keygen");
-        let key = tree.shell("", &format!("{} -o ~/identity.txt", keygen.display()))?.text;
-        let recipient = key.split_whitespace().find(|word| word.starts_with("age1"));
+        let recipient = generate_identity(tree, "identity.txt")?;
+        let secrets_recipient = generate_identity(tree, "secrets-identity.txt")?;
         let blocks = page::code(GUIDE, "## Turn backups on", "hcl")?;
         let settings = blocks[0]
             .replace("10.0.1.20", &host.address().to_string())
-            .replace("age1...", recipient.ok_or("a public key")?)
+            .replacen("age1...", &recipient, 1)
+            .replace("age1...", &secrets_recipient)
             .replace("acme-etcd", bucket.name())
             .replace("eu-central-1", &format!("us-east-1\", endpoint = \"{}", bucket.endpoint()))
             .replace("upload", access_key_id);
@@ -82,6 +93,26 @@ impl BackedUp {
         keys.retain(|key| key.contains(".json"));
         keys.sort();
         keys
+    }
+
+    pub(super) fn sets_of_secrets(&self) -> Vec<String> {
+        let mut keys = self.bucket.client().keys().expect("a listing");
+        keys.retain(|key| key.starts_with("luna/secrets/"));
+        keys.sort();
+        keys
+    }
+
+    /// Imports the newest set of secrets, which the identity of the backups cannot decrypt.
+    fn import_secrets(&self) -> Outcome {
+        let file = self.cluster.tree.live("luna-secrets.age");
+        self.bucket.client().download(self.sets_of_secrets().last().ok_or("a set")?, &file)?;
+        let commands = page::code(GUIDE, "## Keep the cluster's secrets", "shell")?[1]
+            .replace("age --decrypt", &format!("{} --decrypt", age("age")?))
+            .replace("~/luna-secrets.age", &file.display().to_string());
+        let as_backup = commands.replace("secrets-identity.txt", "identity.txt");
+        expect_refusal(&self.run(&as_backup)?, "no identity matched");
+        self.run(&commands)?.expect_ok();
+        Ok(())
     }
 
     /// Writes a key, and waits for a backup that the timer has started afterwards.
@@ -150,7 +181,6 @@ impl BackedUp {
 fn two_recoveries_with_an_empty_bootstrap_between_them_lose_no_write() -> Outcome {
     let scene = BackedUp::create("talos-recovery", 3)?;
     let tree = &scene.cluster.tree;
-    scene.run(&page::code(GUIDE, "## Keep the cluster's secrets", "shell")?[0])?.expect_ok();
     add(tree, "backup = { schedule = \"1m\" }")?;
     tree.terragrunt(BACKUP, APPLY)?.expect_ok();
     scene.cluster.site().stop(12)?;
@@ -178,18 +208,24 @@ fn two_recoveries_with_an_empty_bootstrap_between_them_lose_no_write() -> Outcom
     assert!(!refused.is_ok(), "{refused}");
     scene.download(&format!("--from {}", choice.ok_or("the backup with data")?))?.expect_ok();
 
-    // This time, the state is lost too.
+    // This time, every state is lost too.
+    let configurations = || tree.json(CONFIG, &["output", "-json", "machine_configurations"]);
+    let (before, first_set) = (configurations()?, scene.sets_of_secrets());
+    fs::remove_dir_all(tree.live(".state"))?;
+    tree.pretend_artifacts()?;
+    scene.import_secrets()?;
+    assert!(configurations()? == before, "the set has every secret");
     scene.recreate_control_planes("third")?;
-    for unit in [CONFIG, BOOTSTRAP] {
-        fs::remove_file(tree.state(unit))?;
-    }
-    let import = "cd config; terragrunt import talos_machine_secrets.this ~/luna-secrets.yaml
-        terragrunt apply; cd ../bootstrap
-        terragrunt import talos_machine_bootstrap.this machine_bootstrap";
+    let import = "cd bootstrap; terragrunt import talos_machine_bootstrap.this machine_bootstrap";
     scene.run(import)?.expect_ok();
     assert_eq!(scene.recover()?, ["/test/first", "/test/second"]);
     scene.write(11, "third")?;
     scene.download("")?.expect_output("r4-luna.db.age");
+    let id = format!("luna@{}", scene.site.hosts()[0].address());
+    tree.terragrunt(BACKUP, &["import", "etcd_backup_schedule.this[0]", &id])?.expect_ok();
+    tree.terragrunt(BACKUP, APPLY)?.expect_ok();
+    let sets = scene.sets_of_secrets();
+    assert!(sets.len() == 2 && sets.starts_with(&first_set), "{sets:?}");
     let plan = tree.terragrunt(BACKUP, PLAN)?;
     assert!(plan.is_ok() && !plan.text.contains("Warning"), "{plan}");
     scene.site.down()
@@ -229,12 +265,14 @@ fn the_hosts_certificate_can_only_take_backups_and_is_reissued() -> Outcome {
     tree.terragrunt(BACKUP, APPLY)?.expect_output("issue a certificate for the Talos API");
     scene.on_host(BACK_UP)?;
     tree.terragrunt(BACKUP, PLAN)?.expect_ok();
+    frozen::keep_resource(tree.state(BACKUP).parent().ok_or("a folder")?, "etcd_secrets_backup")?;
     frozen::records::keep_and_check_all("talos-records", &scene.site.hosts()[0], &scene.bucket)?;
 
     add(tree, "backup = null")?;
     tree.terragrunt(BACKUP, APPLY)?.expect_ok();
     assert_eq!(scene.on_host("find /etc -name '*backup-luna*'")?, "");
     assert!(scene.backups().len() >= 2);
+    assert_eq!(scene.sets_of_secrets().len(), 1);
     scene.site.down()
 }
 

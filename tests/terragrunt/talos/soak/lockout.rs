@@ -63,6 +63,7 @@ fn a_compromised_host_keeps_no_access_to_etcd_or_the_bucket() -> Outcome {
     assert!(!refused.text.contains("x509: certificate signed by unknown"), "{refused}");
     assert!(old_key.keys().is_err());
     assert!(scene.backups().len() > before.len());
+    assert_eq!(scene.sets_of_secrets().len(), 2, "the new CA is stored beside the old one");
     scene.download("")?.expect_ok();
     scene.command("status")?.expect_ok();
     tree.terragrunt(BACKUP, PLAN)?.expect_ok();
