@@ -9,11 +9,12 @@ use std::{
 };
 
 use proxmox::{ErrorKind, Leftover, Source};
-use proxmox_server::{Effect, Fault, Spec, TaskEnd};
+use proxmox_server::{Account, Effect, Fault, Spec, TaskEnd};
 use tokio::io::AsyncReadExt as _;
 
 use crate::support::{
-    Outcome, client, describe, noise, read, server, sha256, source, spec, until, upload,
+    Outcome, client, client_with_token, describe, noise, read, server, sha256, source, spec, until,
+    upload,
 };
 
 const SIZE: usize = 6 << 20;
@@ -76,6 +77,26 @@ async fn waits_for_the_first_copy_task_after_a_lost_response() -> Outcome {
     };
     assert!(place("GET", "/cluster/tasks") > place("POST", "/upload"));
     assert_eq!(server.count("POST", "/upload"), 2);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_token_without_sys_audit_waits_for_its_own_copy_task() -> Outcome {
+    let privileges = ["Datastore.Allocate", "Datastore.AllocateTemplate", "Datastore.Audit"];
+    let account =
+        Account::new("ci@pve").grant("/storage/local", &privileges).token("main", "secret");
+    let server = spec(Spec { accounts: vec![account], ..Spec::default() });
+    server.slow_tasks(3);
+    server.fault(Fault::once("/upload", Effect::CutAnswer));
+    let mut request = upload("pve01", "local", "x.iso");
+    request.restarts = 1;
+    let client = client_with_token(&server, "ci@pve!main=secret");
+    client.upload(&request, &source(&noise(SIZE)), None).await?;
+    let calls = server.calls();
+    let second_upload = calls.iter().rposition(|call| call.path.contains("/upload"));
+    let first_poll = calls.iter().position(|call| call.path.contains("/tasks/UPID"));
+    assert_eq!(server.count("POST", "/upload"), 2);
+    assert!(first_poll.is_some() && first_poll < second_upload);
     Ok(())
 }
 
