@@ -9,9 +9,9 @@ pub fn milliseconds(text: &str) -> Option<u64> {
 }
 
 /// The duration as etcd and step-ca read it, with `h` as the largest unit. A text in that syntax is
-/// unchanged, because files on hosts contain it.
+/// unchanged, because files on hosts contain it. Returns `None` beyond Go's limit of 292 years.
 pub fn go_syntax(text: &str) -> Option<String> {
-    let total = milliseconds(text)?;
+    let total = milliseconds(text).filter(|total| *total <= i64::MAX.unsigned_abs() / 1_000_000)?;
     let mut units = text.split(|character: char| character.is_ascii_digit());
     if units.all(|unit| ["", "ms", "s", "m", "h"].contains(&unit)) {
         return Some(text.to_owned());
@@ -52,5 +52,6 @@ mod tests {
         ] {
             assert_eq!(go_syntax(text).as_deref(), Some(expected));
         }
+        assert_eq!([go_syntax("300y"), go_syntax("2629800h")], [None, None]);
     }
 }
