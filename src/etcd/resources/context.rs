@@ -49,6 +49,8 @@ pub(crate) struct Context {
     pub(crate) recording: tokio::sync::Mutex<()>,
     /// The certificates of the CAs that this run has planned, by their URLs.
     pub(crate) authorities: Mutex<HashMap<Vec<String>, Vec<Certificate>>>,
+    /// For each cluster, held while a snapshot is taken.
+    pub(crate) snapshots: Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>,
 }
 
 impl Context {

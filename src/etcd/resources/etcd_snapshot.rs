@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use formats::mutex::lock_ignoring_poison;
 use futures::future::BoxFuture;
 use model::{Attr, Diagnostics, Map, Model, Schema};
 use planner::{
@@ -119,6 +120,12 @@ impl EtcdSnapshot {
         };
         let generated = passphrase::generate_key(encryption, storage).await;
         generated.map_err(|error| HostError::from(error).diagnostic("Cannot take the snapshot"))?;
+        // A snapshot takes the first name that is not in the store, so two at once would take the
+        // same.
+        let id = state.cluster.or_default().id.cloned();
+        let cluster = id.unwrap_or_else(|| state.talos.or_default().name.or_default());
+        let turn = Arc::clone(lock_ignoring_poison(&context.snapshots).entry(cluster).or_default());
+        let _turn = turn.lock().await;
         if let Some(source) = change.config.talos.known()
             && let Place::BucketOrDirectory(to) = &to
         {

@@ -40,6 +40,17 @@ fn snapshots_are_taken_on_demand_and_before_destroy() -> Outcome {
     site.apply()?.expect_ok();
     assert_ne!(site.state("etcd_snapshot.now")?["path"], first);
 
+    // Snapshots that start in the same second get their own files.
+    let several = format!(
+        "resource \"etcd_snapshot\" \"several\" {{\n count = 4\n cluster = \
+         etcd_cluster.demo.cluster\n directory = \"several\"\n recipients = [\"{}\"]\n}}\n",
+        age.recipient
+    );
+    site.write("main.tf", &(former.clone() + &several))?;
+    site.apply()?.expect_ok();
+    let files = store::Directory::new(site.directory().join("several/demo")).list()?;
+    assert_eq!(files.len(), 4 * 2, "a snapshot and a manifest for each: {files:?}");
+
     // A snapshot that stays on a host needs no credentials.
     let on_host = format!(
         "resource \"etcd_snapshot\" \"here\" {{\n cluster = etcd_cluster.demo.cluster\n node = \
