@@ -63,9 +63,11 @@ impl Expected<'_> {
         let issuer = &self.desired.issuer;
         let fingerprint = issuer.fingerprint.clone().unwrap_or_default();
         let root = CertificateFact { present: true, fingerprint, ..CertificateFact::default() };
-        // Unless the root was deleted, a host without it has missed the rotation to this CA.
-        let was_deleted = |host: &HostFacts| host.deleted.contains(&issuer.root_path());
-        let is_next_ca = self.uses_next_ca() || !self.before.host(key).is_some_and(was_deleted);
+        // A host that never had the root has missed the rotation to this CA.
+        let path = issuer.root_path();
+        let has_had =
+            |host: &HostFacts| host.files.contains_key(&path) || host.deleted.contains(&path);
+        let is_next_ca = self.uses_next_ca() || !self.before.host(key).is_some_and(has_had);
         let paths =
             Role::ALL.map(|role| self.desired.certificate_stem(key, role.as_str()) + ".crt");
         self.on_host(key, |host| {
