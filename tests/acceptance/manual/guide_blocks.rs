@@ -109,7 +109,7 @@ const ELSEWHERE: [&str; 14] = [
     "secrets = {",
     "artifact_overrides",
     "nameservers",
-    "controlplane_patches",
+    "_patches = [",
     "clusters = {",
 ];
 
