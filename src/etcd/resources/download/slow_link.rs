@@ -14,6 +14,8 @@ use tokio::time::sleep;
 const WARM_UP: Duration = Duration::from_millis(250);
 /// An upload is slow if its remainder needs more than this many seconds.
 const SLOW_S: u64 = 5;
+/// Once one upload is slow, another continues only if it needs at most this many seconds.
+const NEARLY_DONE_S: u64 = 1;
 /// The shortest time limit of a download.
 const MIN_DOWNLOAD_LIMIT_S: u64 = 30;
 
@@ -56,7 +58,8 @@ impl SlowLink {
             // Without progress, the host is waiting for another installation of the archive.
             let remaining_s = size_bytes.saturating_sub(sent).checked_div(bytes_per_s);
             let mut verdict = lock_ignoring_poison(&self.0);
-            if remaining_s > Some(SLOW_S) && *verdict != Verdict::DownloadFailed {
+            let limit_s = if *verdict == Verdict::NotSlow { SLOW_S } else { NEARLY_DONE_S };
+            if remaining_s > Some(limit_s) && *verdict != Verdict::DownloadFailed {
                 *verdict = Verdict::Slow { bytes_per_s };
                 return;
             }
@@ -87,6 +90,7 @@ mod tests {
         assert!(is_slow(&link, 100).await);
         assert_eq!(link.download_limit_s(10_000_000), Some(400));
         assert!(!is_slow(&link, 10_000).await, "another host's fast upload continues");
+        assert!(is_slow(&link, 3_000).await && !is_slow(&SlowLink::default(), 3_000).await);
 
         link.record_failed_download();
         assert!(!is_slow(&link, 100).await);
