@@ -8,7 +8,7 @@ locals {
       "artifact_repository", "build_extension", "build_host", "container_engine", "extension_repository", "extension_version",
       "factory_url", "has_frr", "install_custom_extensions", "install_kernel_args", "install_system_extension_images",
       "install_system_extensions", "install_system_extensions_version", "installer_repository", "installer_tag", "iso_name", "mode",
-      "registry_ca_file",
+      "registry_ca_file", "versions",
     ]
     ipv6-prefixes = ["prefixes"]
     modules       = ["ref", "repository"]
