@@ -10,7 +10,7 @@ use tests::{Outcome, Site, cluster::until, newcomer::Newcomer, page::code};
 
 use crate::manual::installation::get_started;
 
-pub(super) const GUIDE: &str = "docs/guides/clients.md";
+pub(super) const GUIDE: &str = "docs/guides/kubernetes.md";
 
 /// Everything that kubeadm does for an API server. The flags end up in a kubelet manifest.
 const KUBEADM: &str = "
@@ -104,13 +104,13 @@ fn api_servers_keep_their_objects_in_a_cluster() -> Outcome {
     let site = Site::new("kubernetes", vec![HostSpec::new(Release::Bookworm); 4])?;
     let (host, other) = (&site.hosts()[0], &site.hosts()[3]);
     let newcomer = Newcomer::new(&site)?;
-    let output = code(GUIDE, "### On the hosts of members", "terraform")?;
+    let output = code(GUIDE, "## On the hosts of members", "terraform")?;
     let main = get_started(&newcomer, |text| text + &output.concat())?;
 
     let programs = Program::newest("kubernetes")?.ensure_any(&Home::open()?)?;
-    let links = code(GUIDE, "### With kubeadm", "shell")?;
+    let links = code(GUIDE, "## With kubeadm", "shell")?;
     host.root_text(&["sh", "-ec", &links.concat()])?;
-    let configuration = newcomer.read(&code(GUIDE, "### With kubeadm", "yaml")?.concat());
+    let configuration = newcomer.read(&code(GUIDE, "## With kubeadm", "yaml")?.concat());
     let manifest = prepare(host, &programs, &configuration)?;
     let flags: Vec<String> = manifest.lines().map(str::to_owned).collect();
     serve(host, &flags)?;
@@ -122,7 +122,7 @@ fn api_servers_keep_their_objects_in_a_cluster() -> Outcome {
     assert_eq!(kept(host)?, ["by-kubeadm"]);
     keep(host, "by-output")?;
 
-    let certificate = code(GUIDE, "### On other hosts", "terraform")?.concat();
+    let certificate = code(GUIDE, "## On other hosts", "terraform")?.concat();
     let more = newcomer.read(&certificate);
     fs::write(newcomer.home().join("main.tf"), main + &more)?;
     let trust = "ssh-keyscan 10.0.1.21 >> .ssh/known_hosts; tofu apply";
@@ -146,7 +146,7 @@ fn api_servers_with_different_prefixes_cannot_read_each_other() -> Outcome {
     variables["hosts"] = Json::from(vec![hosts[0].address().to_string()]);
     site.set(&variables)?;
     site.write("main.tf", &site.with("admin_user = \"root\"")?)?;
-    let shared = code(GUIDE, "### Share a cluster", "terraform")?.concat();
+    let shared = code(GUIDE, "## Share a cluster", "terraform")?.concat();
     let shared = shared
         .replace("etcd_cluster.k8s", "etcd_cluster.demo")
         .replace("10.0.1.21", &hosts[1].address().to_string())
@@ -158,7 +158,7 @@ fn api_servers_with_different_prefixes_cannot_read_each_other() -> Outcome {
     let output = site.command(&["output", "-json", "tenant_flags"])?.output()?;
     let flags: Json = serde_json::from_slice(&output.stdout)?;
     let programs = Program::newest("kubernetes")?.ensure_any(&Home::open()?)?;
-    let configuration = code(GUIDE, "### With kubeadm", "yaml")?.concat();
+    let configuration = code(GUIDE, "## With kubeadm", "yaml")?.concat();
     for (name, host, _) in tenants {
         let manifest = prepare(host, &programs, &configuration)?;
         serve(host, &with_output(&manifest, flags[name].as_array())?)?;

@@ -26,7 +26,7 @@ fn an_api_server_gets_a_deleted_namespace_back() -> Outcome {
     let scene = Scene::new("pitr-kubernetes", 3, "")?;
     let (site, host) = (&scene.site, &scene.site.hosts()[0]);
     let output =
-        demo_code(api_servers::GUIDE, "### On the hosts of members", "terraform")?.concat();
+        demo_code(api_servers::GUIDE, "## On the hosts of members", "terraform")?.concat();
     site.write("output.tf", &output)?;
     site.write("schedule.tf", &scene.schedule("1m", "")?)?;
     site.apply()?.expect_ok();
@@ -34,7 +34,7 @@ fn an_api_server_gets_a_deleted_namespace_back() -> Outcome {
     let flags: Json = serde_json::from_slice(&flags.stdout)?;
     let programs = Program::newest("kubernetes")?.ensure_any(&Home::open()?)?;
     let manifest =
-        prepare(host, &programs, &code(api_servers::GUIDE, "### With kubeadm", "yaml")?.concat())?;
+        prepare(host, &programs, &code(api_servers::GUIDE, "## With kubeadm", "yaml")?.concat())?;
     serve(host, &with_output(&manifest, flags[host.address().to_string()].as_array())?)?;
 
     let (namespace, prices) =

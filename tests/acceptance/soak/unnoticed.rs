@@ -43,12 +43,12 @@ fn start_api_server(site: &Site) -> Outcome {
     host.root_text(&[
         "sh",
         "-ec",
-        &demo_code(api_servers::GUIDE, "### With kubeadm", "shell")?.concat(),
+        &demo_code(api_servers::GUIDE, "## With kubeadm", "shell")?.concat(),
     ])?;
     let manifest = api_servers::prepare(
         host,
         &programs,
-        &code(api_servers::GUIDE, "### With kubeadm", "yaml")?.concat(),
+        &code(api_servers::GUIDE, "## With kubeadm", "yaml")?.concat(),
     )?;
     let urls: Vec<String> =
         site.hosts().iter().map(|host| format!("https://{}:2379", host.address())).collect();

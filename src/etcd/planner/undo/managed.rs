@@ -42,7 +42,7 @@ impl Manager {
             }
             Self::Patroni => {
                 "Outdated keys can make it promote a lagging replica. Follow \
-                 docs/guides/clients.md#restore-the-cluster instead."
+                 docs/guides/patroni.md#restore-the-cluster instead."
             }
         }
     }

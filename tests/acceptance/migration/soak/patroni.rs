@@ -15,7 +15,7 @@ use crate::{
     migration::scene::{MOVED, NEW_PORT, Scene, path, shell},
 };
 
-const GUIDE: &str = "docs/guides/clients.md";
+const GUIDE: &str = "docs/guides/patroni.md";
 const PLAINTEXT_PORT: u16 = 2579;
 
 fn sql(host: &Host, statement: &str) -> Result<String, Box<dyn Error>> {
@@ -30,7 +30,7 @@ fn primary(host: &Host) -> Result<String, Box<dyn Error>> {
 /// Writes the guide's configuration, for this port of all hosts.
 fn configure(scene: &Scene, port: u16) -> Outcome {
     let (hosts, text) =
-        (scene.hosts(), demo_code(GUIDE, "### Configure Patroni", "yaml")?.concat());
+        (scene.hosts(), demo_code(GUIDE, "## Configure Patroni", "yaml")?.concat());
     let members: Vec<String> =
         hosts.iter().map(|host| format!("{}:{port}", host.address())).collect();
     let is_tls = |line: &str| line.contains("https") || line.contains("/ssl/");
@@ -61,7 +61,7 @@ fn journal(host: &Host) -> String {
 /// Moves Patroni to another port as the migration guide describes it.
 fn move_patroni(scene: &Scene, port: u16) -> Outcome {
     configure(scene, port)?;
-    let commands = demo_code("docs/guides/migrate-by-joining.md", "### Patroni", "shell")?.concat();
+    let commands = demo_code("docs/guides/migrate-by-joining.md", "## Patroni", "shell")?.concat();
     let host = &scene.hosts()[0];
     host.root_text(&["timeout", "180", "sh", "-ec", &commands])
         .map_err(|error| format!("{error}\n{}", journal(host)))?;
@@ -89,7 +89,7 @@ fn patroni_keeps_its_primary_while_a_plaintext_cluster_moves_to_tls() -> Outcome
     let host = &scene.hosts()[0];
     scene.run_all_old("3.5.21")?;
     configure(&scene, 2379)?;
-    shell(host, &demo_code(GUIDE, "### Configure Patroni", "shell")?.concat())?;
+    shell(host, &demo_code(GUIDE, "## Configure Patroni", "shell")?.concat())?;
     until("Patroni runs a primary", || {
         shell(host, "patronictl -c /etc/patroni/config.yml list")
             .is_ok_and(|list| list.contains("Leader") && list.contains("running"))
@@ -113,7 +113,7 @@ fn patroni_keeps_its_primary_while_a_plaintext_cluster_moves_to_tls() -> Outcome
         assert!(list.contains(&peer_url), "{list}");
     }
 
-    let certificate = demo_code(GUIDE, "### Issue certificates", "terraform")?.concat();
+    let certificate = demo_code(GUIDE, "## Issue certificates", "terraform")?.concat();
     let lines = certificate.lines().filter(|line| !line.contains("10.0.1.22"));
     let certificate = lines.collect::<Vec<_>>().join("\n");
     scene.write("patroni.tf", &certificate.replace("10.0.1.21", &host.address().to_string()))?;

@@ -10,7 +10,7 @@ use tests::{Outcome, Site, cluster::until, page::demo_code, writer::record};
 
 use crate::operations::{maintenance::HELPER, nodes::on};
 
-const GUIDE: &str = "docs/guides/clients.md";
+const GUIDE: &str = "docs/guides/patroni.md";
 pub(super) const PACKAGES: [&str; 3] = ["patroni", "python3-etcd", "postgresql"];
 
 /// The guide's addresses, replaced by those of the lab. `databases` stand for its first and second
@@ -73,9 +73,9 @@ pub(super) fn start(site: &Site) -> Outcome {
 /// `login` has more lines for the section `etcd3`.
 fn start_on(site: &Site, hosts: &[Host], login: &str) -> Outcome {
     let (primary, replica) = (&hosts[0], &hosts[1]);
-    let configuration = demo_code(GUIDE, "### Configure Patroni", "yaml")?.concat();
+    let configuration = demo_code(GUIDE, "## Configure Patroni", "yaml")?.concat();
     let configuration = configuration.replace("etcd3:\n", &format!("etcd3:\n{login}"));
-    let start = demo_code(GUIDE, "### Configure Patroni", "shell")?.concat();
+    let start = demo_code(GUIDE, "## Configure Patroni", "shell")?.concat();
     for (host, is_in_recovery) in [(primary, "f"), (replica, "t")] {
         let text = localize(&configuration, site, std::slice::from_ref(host));
         fs::write(host.root_directory().join("etc/patroni/config.yml"), text)?;
@@ -96,7 +96,7 @@ fn patroni_keeps_its_leader_through_a_renewal_a_restart_and_an_upgrade() -> Outc
     let database = plain.clone().with_packages(&PACKAGES);
     let site = Site::prepared("patroni", vec![database.clone(), database, plain])?;
     let (primary, replica) = (&site.hosts()[0], &site.hosts()[1]);
-    let certificate = demo_code(GUIDE, "### Issue certificates", "terraform")?.concat();
+    let certificate = demo_code(GUIDE, "## Issue certificates", "terraform")?.concat();
     let certificate = localize(&certificate, &site, &site.hosts()[..2]);
     let main = site.with("http_gateway = true")?;
     let apply = |renewal: u8, restart: u8, version: &str| -> Outcome {
@@ -146,21 +146,21 @@ fn postgresql_keeps_running_while_rbac_is_enabled_by_the_guide() -> Outcome {
         Ok(())
     };
     site.write("main.tf", &site.with("version = \"3.7.3\"\nhttp_gateway = true")?)?;
-    resources("### Issue certificates")?;
+    resources("## Issue certificates")?;
     start_on(&site, databases, "")?;
     let (elected, started) = leadership(&site, primary)?;
 
-    let steps = demo_code(GUIDE, "### Enable RBAC under a running Patroni", "shell")?;
+    let steps = demo_code(GUIDE, "## Enable RBAC under a running Patroni", "shell")?;
     let [pause, restart, resume] = &steps[..] else { return Err("three commands".into()) };
     site.write("main.tf", &site.with("admin_user = \"root\"")?)?;
     site.apply()?.expect_ok();
     primary.root_text(&["sh", "-ec", pause])?;
-    resources("### Use RBAC")?;
+    resources("## Use RBAC")?;
     // An operator needs longer than the leader key lives.
     let holder = || leadership(&site, primary).map_or_default(|(key, _)| key[0].clone());
     wait(primary, "the leader key expires", || holder().is_null())?;
     sql(primary, "create table paused ()")?;
-    let login = demo_code(GUIDE, "### Use RBAC", "yaml")?.concat();
+    let login = demo_code(GUIDE, "## Use RBAC", "yaml")?.concat();
     for host in databases {
         let path = host.root_directory().join("etc/patroni/config.yml");
         fs::write(&path, fs::read_to_string(&path)?.replace("etcd3:\n", &login))?;
@@ -182,7 +182,7 @@ fn patroni_with_rbac_keeps_its_leader_from_3_5_to_3_7() -> Outcome {
     let elected = leadership(&site, primary)?;
     let main = fs::read_to_string(site.directory().join("main.tf"))?;
     site.write("main.tf", &main.replace("3.5.35", "3.7.3"))?;
-    let steps = demo_code(GUIDE, "### Avoid demotions", "shell")?;
+    let steps = demo_code(GUIDE, "## Avoid demotions", "shell")?;
     let [pause, resume] = &steps[..] else { return Err("two commands".into()) };
     primary.root_text(&["sh", "-ec", pause])?;
     site.apply()?.expect_ok();
@@ -262,12 +262,12 @@ fn with_rbac(name: &str, version: &str) -> Result<Site, Box<dyn Error>> {
     let site = with_databases(name)?;
     let lines = format!("version = \"{version}\"\nhttp_gateway = true\nadmin_user = \"root\"");
     site.write("main.tf", &site.with(&lines)?)?;
-    let resources = demo_code(GUIDE, "### Use RBAC", "terraform")?.concat();
+    let resources = demo_code(GUIDE, "## Use RBAC", "terraform")?.concat();
     site.write("patroni.tf", &localize(&resources, &site, &site.hosts()[3..]))?;
     let first = site.apply()?;
     first.expect_ok();
     assert!(!first.text.contains("Warning:"), "{}", first.text);
-    let login = demo_code(GUIDE, "### Use RBAC", "yaml")?.concat();
+    let login = demo_code(GUIDE, "## Use RBAC", "yaml")?.concat();
     start_on(&site, &site.hosts()[3..], login.trim_start_matches("etcd3:\n"))?;
     Ok(site)
 }

@@ -27,7 +27,7 @@ impl Scene {
     fn without_rbac(name: &str, settings: &str) -> Result<Self, Box<dyn Error>> {
         let site = with_databases(name)?;
         site.write("main.tf", &site.with("http_gateway = true")?)?;
-        let certificate = demo_code(GUIDE, "### Issue certificates", "terraform")?.concat();
+        let certificate = demo_code(GUIDE, "## Issue certificates", "terraform")?.concat();
         site.write("patroni.tf", &localize(&certificate, &site, &site.hosts()[3..]))?;
         site.apply()?.expect_ok();
         start_on(&site, &site.hosts()[3..], "")?;
@@ -116,7 +116,7 @@ impl Scene {
 
     /// The guide's steps for a primary that is demoted meanwhile.
     fn restore_by_the_guide(&self) -> Outcome {
-        let steps = demo_code(GUIDE, "### Restore the cluster", "shell")?;
+        let steps = demo_code(GUIDE, "## Restore the cluster", "shell")?;
         let [stop, delete, start, ..] = &steps[..] else { return Err("three commands".into()) };
         run(self.replica(), stop)?;
         self.restore()?;
@@ -182,7 +182,7 @@ fn with_rbac_the_primary_logs_in_again_by_the_guide() -> Outcome {
     scene.stop_etcd()?;
     scene.await_failsafe()?;
     scene.restore()?;
-    let restart = demo_code(GUIDE, "### Restore the cluster", "shell")?.pop().ok_or("a command")?;
+    let restart = demo_code(GUIDE, "## Restore the cluster", "shell")?.pop().ok_or("a command")?;
     for host in [scene.primary(), scene.replica()] {
         run(host, &restart)?;
     }

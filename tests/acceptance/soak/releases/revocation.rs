@@ -82,7 +82,7 @@ fn starts(site: &Site) -> Result<Vec<usize>, Box<dyn Error>> {
 
 fn create(scene: &Scene<'_>, earlier: &Earlier) -> Outcome {
     scene.install(earlier)?;
-    let certificate = demo_code("docs/guides/clients.md", "### Issue certificates", "terraform")?;
+    let certificate = demo_code("docs/guides/patroni.md", "## Issue certificates", "terraform")?;
     let certificate = localize(&certificate.concat(), scene.site, &scene.site.hosts()[..2]);
     for (name, text) in
         [("override", OVERRIDE), ("patroni", &certificate), ("app", CLIENT), ("issuer", ISSUER)]
