@@ -147,7 +147,7 @@ pub(super) fn superseded_failure(job: &Job, marker: &str) -> Failed {
     );
     Failed::new(Kind::Conflict, job.cluster.as_str(), message).hint(
         "If this is an old host, power it off. If clients use this cluster and not the recovered \
-         one, follow \"Abandon a recovery\" in the guide \"Disaster recovery\": remove that \
+         one, follow \"Abandon a recovery\" in the guide \"After a recovery\": remove that \
          cluster from its hosts, and delete that object. Uploads then resume.",
     )
 }

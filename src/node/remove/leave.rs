@@ -108,7 +108,7 @@ fn check_unchanged(ledger: &Ledger, named: &[&str], as_of: AsOf) -> Result<(), F
     Err(Failed::new(Kind::Conflict, name, message).hint(
         "Nothing was removed. If the host is in that resource's nodes, it needs no clean-up. \
          Otherwise use the command that a plan or `doctor` prints now, or see \"If old hosts \
-         return\" in the guide \"Disaster recovery\".",
+         return\" in the guide \"After a recovery\".",
     ))
 }
 

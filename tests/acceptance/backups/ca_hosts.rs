@@ -13,7 +13,7 @@ fn a_replaced_host_uploads_nothing_and_a_current_one_refills_the_bucket() -> Out
     let scene = Scene::new("ca-hosts", 3, "")?;
     let (site, hosts) = (&scene.site, scene.site.hosts());
     let schedule =
-        code("docs/guides/when-hosts-die.md", "## Back up the CA", "terraform")?.concat();
+        code("docs/guides/backup-and-restore.md", "## Back up the CA", "terraform")?.concat();
     let schedule = filled(&schedule, &scene.bucket, &scene.age)
         .replace("  s3 {", "  schedule = \"yearly\"\n  secrets_version = 1\n  s3 {");
     let (without_cluster, _) =

@@ -127,7 +127,7 @@ fn forget_cluster(scene: &Scene) -> Outcome {
 fn drill(scene: &Scene) -> Outcome {
     let (site, before) = (&scene.site, snapshots(scene));
     let host = &site.hosts()[3];
-    let recipe = code(GUIDE, "## Run a recovery drill", "terraform")?.concat();
+    let recipe = code(super::GUIDE, "## Run a recovery drill", "terraform")?.concat();
     let recipe = filled(&recipe, &scene.bucket, &scene.age);
     site.write("drill.tf", &recipe.replace("10.0.9.10", &host.address().to_string()))?;
     site.apply()?.expect_ok();

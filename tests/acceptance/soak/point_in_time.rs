@@ -25,8 +25,7 @@ use crate::{
 fn an_api_server_gets_a_deleted_namespace_back() -> Outcome {
     let scene = Scene::new("pitr-kubernetes", 3, "")?;
     let (site, host) = (&scene.site, &scene.site.hosts()[0]);
-    let output =
-        demo_code(api_servers::GUIDE, "## On the hosts of members", "terraform")?.concat();
+    let output = demo_code(api_servers::GUIDE, "## On the hosts of members", "terraform")?.concat();
     site.write("output.tf", &output)?;
     site.write("schedule.tf", &scene.schedule("1m", "")?)?;
     site.apply()?.expect_ok();

@@ -75,7 +75,7 @@ fn rules(member: &Member<'_>) -> Result<Vec<String>, Box<dyn Error>> {
 /// clients' files.
 fn set_up(scene: &Scene) -> Result<String, Box<dyn Error>> {
     let (site, first) = (&scene.site, &scene.site.hosts()[0]);
-    let of_ca = code("docs/guides/when-hosts-die.md", "## Back up the CA", "terraform")?.concat();
+    let of_ca = code(crate::backups::GUIDE, "## Back up the CA", "terraform")?.concat();
     let of_ca = of_ca.replace("  s3 {", "  secrets_version = 1\n  s3 {");
     site.write(
         "schedules.tf",

@@ -29,8 +29,7 @@ fn primary(host: &Host) -> Result<String, Box<dyn Error>> {
 
 /// Writes the guide's configuration, for this port of all hosts.
 fn configure(scene: &Scene, port: u16) -> Outcome {
-    let (hosts, text) =
-        (scene.hosts(), demo_code(GUIDE, "## Configure Patroni", "yaml")?.concat());
+    let (hosts, text) = (scene.hosts(), demo_code(GUIDE, "## Configure Patroni", "yaml")?.concat());
     let members: Vec<String> =
         hosts.iter().map(|host| format!("{}:{port}", host.address())).collect();
     let is_tls = |line: &str| line.contains("https") || line.contains("/ssl/");

@@ -5,7 +5,7 @@ mod soak {
 
     use crate::{
         backups::found,
-        production::runbooks::operator::{CA, CLUSTER, Operator, RECOVERY},
+        production::runbooks::operator::{BACKUPS, CA, CLUSTER, Operator, RECOVERY},
     };
 
     const NODES: &str = r#"{ for key in ["1", "2"] : key => { host = var.hosts[key] } }"#;
@@ -33,7 +33,7 @@ mod soak {
         let section = (RECOVERY, "### Restore the CA from a backup");
         let root = operator.attribute(CA, "root_fingerprint")?;
 
-        operator.on(1, &operator.blocks((RECOVERY, "## Back up the CA"), "shell")?[0])?;
+        operator.on(1, &operator.blocks((BACKUPS, "## Back up the CA"), "shell")?[0])?;
         lose_keys(&operator)?;
         operator.on(
             1,

@@ -10,14 +10,14 @@ mod soak {
         operations::data::flip_byte,
         production::{
             HELPER,
-            runbooks::operator::{CLUSTER, Operator, RECOVERY, hint},
+            runbooks::operator::{BACKUPS, CLUSTER, Operator, RECOVERY, hint},
         },
     };
 
     #[test]
     fn a_drill_runs_with_an_empty_state_and_the_lost_state_is_imported() -> Outcome {
         let (operator, section) =
-            (Operator::start("drill", 1)?, (RECOVERY, "## Run a recovery drill"));
+            (Operator::start("drill", 1)?, (BACKUPS, "## Run a recovery drill"));
         operator.follow("rm terraform.tfstate*; mv main.tf production")?.expect_ok();
         operator.site().write("main.tf", &operator.blocks(section, "terraform")?[0])?;
         operator.add("etcd_cluster.drill", "admin_user = \"root\"")?;

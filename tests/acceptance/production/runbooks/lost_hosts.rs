@@ -9,12 +9,15 @@ mod soak {
         backups::found,
         production::{
             HELPER,
-            runbooks::operator::{CA, CLIENT, CLUSTER, FORGET, Operator, RECOVERY, Section, hint},
+            runbooks::operator::{
+                AFTER_RECOVERY, BACKUPS, CA, CLIENT, CLUSTER, FORGET, Operator, RECOVERY, Section,
+                hint,
+            },
         },
     };
 
     const ALL_LOST: Section = (RECOVERY, "## All hosts are lost");
-    const ABANDON: Section = (RECOVERY, "## Abandon a recovery");
+    const ABANDON: Section = (AFTER_RECOVERY, "## Abandon a recovery");
 
     type Edit = (&'static str, String);
 
@@ -56,7 +59,8 @@ mod soak {
 
     /// The commands for a host that has returned, without the resources that stay on it.
     fn leave(operator: &Operator, staying: &[&str]) -> Result<String, Box<dyn Error>> {
-        let mut commands = operator.blocks((RECOVERY, "## If old hosts return"), "shell")?.concat();
+        let mut commands =
+            operator.blocks((AFTER_RECOVERY, "## If old hosts return"), "shell")?.concat();
         for (address, name) in [(CLUSTER, "CLUSTER_ID"), (CA, "CA_ID"), (CLIENT, "CLIENT_ID")] {
             if staying.contains(&address) {
                 commands = commands.replace(&format!("{} {name}", address.replace('.', "/")), "");
@@ -230,7 +234,7 @@ mod soak {
         operator.expect_working("green")?;
         operator.etcdctl(1, &format!("put /app/color blue; {HELPER} backup k8s --now"))?;
 
-        let archive = &operator.blocks((RECOVERY, "## Back up the CA"), "shell")?[0];
+        let archive = &operator.blocks((BACKUPS, "## Back up the CA"), "shell")?[0];
         let archive = operator.on(1, &format!("{archive}\nbase64 -w0 ca.tar.gz"))?;
         lose_hosts(&operator)?;
         let manual = (RECOVERY, "### Restore the CA from a backup");

@@ -14,6 +14,8 @@ type Result<T> = std::result::Result<T, Box<dyn Error>>;
 pub(super) type Section = (&'static str, &'static str);
 
 pub(super) const RECOVERY: &str = "docs/guides/when-hosts-die.md";
+pub(super) const AFTER_RECOVERY: &str = "docs/guides/after-a-recovery.md";
+pub(super) const BACKUPS: &str = crate::backups::GUIDE;
 pub(super) const MEMBERS: &str = "docs/guides/change-members.md";
 pub(super) const CERTIFICATES: &str = "docs/guides/certificates.md";
 

@@ -224,7 +224,7 @@ pub struct Config {
     #[tf(computed)]
     pub restored_from: Attr<String>,
     /// Rises with each recovery on new hosts and each forced new cluster, and
-    /// [separates the backups](../guides/when-hosts-die.md#if-old-hosts-return) of the recovered
+    /// [separates the backups](../guides/after-a-recovery.md#if-old-hosts-return) of the recovered
     /// cluster from those of old hosts that return. `null` stands for 1.
     #[tf(computed)]
     pub incarnation: Attr<i64>,

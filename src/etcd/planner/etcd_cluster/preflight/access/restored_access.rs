@@ -48,7 +48,7 @@ impl RestoredAccess {
              are restarted: Patroni leaves PostgreSQL without a primary meanwhile."
         );
         let hint = "Restart these clients after the apply. For Patroni, see \"Restore the \
-                    cluster\" in the guide \"Connect clients\".";
+                    cluster\" in the guide \"Patroni\".";
         let summary =
             format!("Cluster {}: clients with a password must log in again", desired.name);
         Some(Diagnostic::warning(summary, detail).with_hint(hint))

@@ -59,7 +59,7 @@ pub(crate) fn check_change(view: &View, state: &ClusterState<'_>, diagnostics: &
             .hint(
                 "Stop these members and make the recovered ones reachable, or restore a backup \
                  with a new restore.trigger. To keep this data instead, see \"Abandon a \
-                 recovery\" in the guide \"Disaster recovery\".",
+                 recovery\" in the guide \"After a recovery\".",
             );
     }
 }
@@ -138,7 +138,7 @@ fn refuse(
         Relation::Earlier => (
             "A superseded cluster",
             "It lacks every write since the recovery that replaced it.",
-            "See \"Move back after a recovery\" in the guide \"Disaster recovery\". Copy any data \
+            "See \"Move back after a recovery\" in the guide \"After a recovery\". Copy any data \
              that you need from that cluster. Then",
         ),
         Relation::Later => (
