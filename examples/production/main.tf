@@ -1,4 +1,4 @@
-# A cluster that meets the production checklist. Mount an SSD at /srv/etcd on each member's host first.
+# The cluster of the guide "Go to production". Mount an SSD at /srv/etcd on each member's host first.
 
 locals {
   nodes = { for key, host in var.hosts : key => { host = host, zone = lookup(var.zones, key, null) } }

@@ -2,8 +2,13 @@
 
 use std::{error::Error, fs};
 
-use lab::{HostSpec, Release};
+use lab::{
+    HostSpec, Release,
+    bucket::{self, Bucket},
+};
 use tests::{Outcome, Site, frozen, newcomer::Newcomer, page::code};
+
+use crate::backups::{Age, found};
 
 const GUIDE: &str = "docs/guides/getting-started.md";
 const MAINTENANCE: &str = "docs/guides/maintenance.md";
@@ -66,7 +71,42 @@ fn get_started_when_installed(
     Ok(expected)
 }
 
+/// Follows the steps after [`get_started`], in which the client writes `/app/color`, and returns
+/// the longer configuration.
+pub(crate) fn add_backups_and_a_client(
+    site: &Site,
+    newcomer: &Newcomer<'_>,
+    bucket: &Bucket,
+    configuration: &str,
+) -> Result<String, Box<dyn Error>> {
+    let (of_data, of_ca) = (tempfile::tempdir()?, tempfile::tempdir()?);
+    let schedules = code(GUIDE, "## 6.", "terraform")?
+        .concat()
+        .replacen("age1…", &Age::new(of_data.path())?.recipient, 1)
+        .replace("age1…", &Age::new(of_ca.path())?.recipient)
+        .replace("acme-etcd", bucket.name())
+        .replace("https://s3.example.org", &bucket.endpoint())
+        .replace("etcd-backup", bucket::KEY);
+    let mut configuration = format!("{configuration}\n{schedules}");
+    fs::write(newcomer.home().join("main.tf"), &configuration)?;
+    fs::write(newcomer.home().join("backup-secret.txt"), bucket::SECRET)?;
+    newcomer.follow(&code(GUIDE, "## 6.", "shell")?[1])?.expect_ok();
+    for folder in ["k8s", "ca-main"] {
+        assert!(!found(&bucket.path(folder), ".db.age").is_empty(), "{folder}");
+    }
+
+    configuration += &newcomer.read(&code(GUIDE, "## 7.", "terraform")?.concat());
+    fs::write(newcomer.home().join("main.tf"), &configuration)?;
+    newcomer.follow("tofu apply")?.expect_ok();
+    let put = newcomer.read(&code(GUIDE, "## 7.", "shell")?.concat());
+    site.hosts()[2].root_text(&["sh", "-ec", &put])?;
+    Ok(configuration)
+}
+
 mod soak {
+    use lab::Family;
+    use tests::cluster::Member;
+
     use super::*;
 
     #[test]
@@ -87,6 +127,8 @@ mod soak {
     fn the_guide_leads_to_a_cluster_and_back() -> Outcome {
         let site = Site::new("guide", vec![HostSpec::new(Release::Bookworm); 3])?;
         let newcomer = Newcomer::new(&site)?;
+        let gateway = site.lab.network().ok_or("a network")?.gateway(Family::V4);
+        let bucket = Bucket::start_at(gateway)?;
         let expected = get_started(&newcomer, |text| text)?;
         for command in [
             code(GUIDE, "## 5.", "shell")?.remove(1),
@@ -99,16 +141,25 @@ mod soak {
         newcomer.follow(&code(RECOVERY, "## The state is lost", "shell")?[0])?.expect_ok();
         newcomer.follow("tofu plan -detailed-exitcode")?.expect_ok();
 
+        let expected = add_backups_and_a_client(&site, &newcomer, &bucket, &expected)?;
+        let commands = code(GUIDE, "## 8.", "shell")?;
+        newcomer.follow(&commands[0])?.expect_output(&code(GUIDE, "## 8.", "text")?.concat());
+        newcomer.follow(&commands[1])?.expect_ok();
+        let member = Member { cluster: "k8s", ..site.member(1) };
+        assert_eq!(member.etcdctl(&["get", "/app/color"])?, "/app/color\ngreen");
+
         let write = |text: &str| fs::write(newcomer.home().join("main.tf"), text);
-        write(&expected.replace("\n  issuer ", "\n  quota_backend_bytes = 4294967296\n  issuer "))?;
+        write(
+            &expected.replace("\n  version ", "\n  quota_backend_bytes = 4294967296\n  version "),
+        )?;
         let change = newcomer.follow("tofu plan")?;
         change.expect_ok();
         change.expect_output("restart nodes 1, 2, 3 one at a time (the leader last)");
-        let applied = newcomer.follow(&code(GUIDE, "## 7.", "shell")?[0])?;
+        let applied = newcomer.follow(&code(GUIDE, "## 9.", "shell")?[0])?;
         applied.expect_ok();
         applied.expect_output("etcd_cluster k8s: restart node 2: done in ");
         write(&expected.replace("\n  name ", "\n  deletion_protection = false\n  name "))?;
-        newcomer.follow(&code(GUIDE, "## 8.", "shell")?[0])?.expect_ok();
+        newcomer.follow(&code(GUIDE, "## 10.", "shell")?[0])?.expect_ok();
         site.down()
     }
 

@@ -9,11 +9,11 @@ mod soak {
         bucket::{self, Bucket},
         repository,
     };
-    use tests::{Outcome, Site, cluster::Member, newcomer::Newcomer, page::code};
+    use tests::{Outcome, Site, newcomer::Newcomer, page::code};
 
     use crate::{
         backups::{Age, found},
-        manual::installation::get_started,
+        manual::installation::{add_backups_and_a_client, get_started},
     };
 
     const GUIDE: &str = "docs/guides/go-to-production.md";
@@ -27,13 +27,13 @@ mod soak {
         let user = Newcomer::new(&site)?;
         let write = |name: &str, text: &str| fs::write(user.home().join(name), user.read(text));
         let main = get_started(&user, |text| text)?;
-        Member { cluster: "k8s", ..site.member(1) }.etcdctl(&["put", "/app/color", "green"])?;
+        let main = add_backups_and_a_client(&site, &user, &bucket, &main)?;
 
         for host in site.hosts() {
             host.root_text(&["mkdir", "/srv/etcd"])?;
         }
         let disk = code(GUIDE, "## 1.", "terraform")?.concat();
-        write("main.tf", &main.replace("\n  issuer ", &format!("\n{disk}  issuer ")))?;
+        write("main.tf", &main.replace("\n  version ", &format!("\n{disk}  version ")))?;
         user.follow("tofu apply && ssh-keyscan 10.0.1.21 >> .ssh/known_hosts")?.expect_ok();
 
         for file in ["main.tf", "provider.tf", "variables.tf"] {

@@ -73,7 +73,7 @@ fn guides(site: &Site, user: &Newcomer<'_>, bucket: &Bucket) -> Outcome {
     dead.root_text(&["sh", "-ec", &hints.join("\n")])?;
 
     apply(&cluster.replace("\n  name ", "\n  deletion_protection = false\n  name "))?;
-    user.follow(&code(START, "## 8.", "shell")?[0])?.expect_ok();
+    user.follow(&code(START, "## 10.", "shell")?[0])?.expect_ok();
     Ok(())
 }
 
