@@ -334,9 +334,10 @@ fn takes_over_an_unmanaged_cluster_while_clients_write() -> Outcome {
     let (site, before) = (&older.site, older.ids()?);
     let (starts, first) = (older.starts()?, &site.hosts()[0]);
     // The quickstart's variables are not needed.
-    let discovery = code(GUIDE, "## Import a cluster that this provider created", "terraform")?
+    let discovery = code("docs/data-sources/discovery.md", "## Example Usage", "terraform")?
         .concat()
-        .replace("10.0.1.10", &first.address().to_string());
+        .replace(r#"10.0.1.10", "10.0.1.11", "10.0.1.12"#, &first.address().to_string());
+    assert!(!discovery.contains("10.0.1."), "{discovery}");
     site.set(&serde_json::json!({}))?;
     site.write("main.tf", &(site.head() + &discovery))?;
     site.apply()?.expect_ok();

@@ -77,7 +77,8 @@ fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
     assert!(page.contains("No problems found"), "{page}");
 
     // The data source reports the same problems.
-    let check = newcomer.read(&code(SEE, "## Warn in every plan", "terraform")?.concat());
+    let check = newcomer
+        .read(&code("docs/data-sources/status.md", "## Example Usage", "terraform")?.concat());
     fs::write(newcomer.home().join("check.tf"), check)?;
     let plan = newcomer.follow("tofu plan -detailed-exitcode")?;
     plan.expect_ok();
@@ -148,9 +149,10 @@ fn terraform_query_generates_a_configuration_that_only_imports() -> Outcome {
     let hosts = site.hosts();
     let address = |index: usize| hosts[index].address().to_string();
     add_unmanaged_units(&hosts[1])?;
-    let lists = code(TAKE_OVER, "### With terraform query", "hcl")?
-        .concat()
-        .replace("10.0.1.10", &address(2));
+    let example =
+        |kind| code(&format!("docs/list-resources/{kind}.md"), "## Example Usage", "terraform");
+    let lists = [example("step_ca")?, example("cluster")?].concat().concat();
+    let lists = lists.replace("10.0.1.10", &address(2));
     site.write("main.tfquery.hcl", &lists)?;
     let query = site.run(&["query", "-no-color", "-generate-config-out=imported.tf"])?;
     query.expect_ok();
@@ -169,7 +171,7 @@ fn terraform_query_generates_a_configuration_that_only_imports() -> Outcome {
     assert_eq!(site.state("etcd_cluster.found_0")?["id"], id);
     site.expect_no_change()?;
 
-    // The guide advises replacing the issuer with a reference.
+    // The reference advises replacing the issuer with a reference.
     let generated = fs::read_to_string(site.directory().join("imported.tf"))?;
     let parts = generated
         .split_once("  issuer = {\n")

@@ -180,7 +180,7 @@ fn a_mocked_issuer_is_valid_and_an_unreachable_one_is_reported_at_plan() -> Outc
     }
     site.init()?;
     site.run(&["test", "-no-color"])?.expect_ok();
-    let guide = "docs/guides/many-clusters.md";
+    let guide = "terragrunt-examples/README.md";
     let mock = tests::page::code(guide, "### Test a module without hosts", "hcl")?.concat();
     let mocked = MOCKED[1].1.replace("mock_provider \"etcd\" {}", &mock);
     site.write(

@@ -60,9 +60,11 @@ mod soak {
         let [member, client] = [&site.hosts()[0], &site.hosts()[3]];
         let etcdctl = member.root_directory().join("opt/etcd/3.7.3/etcdctl");
         fs::copy(etcdctl, client.root_directory().join("usr/local/bin/etcdctl"))?;
-        let connect = code("docs/guides/clients.md", "## Connect an application", "shell")?;
+        let connect = code("docs/guides/getting-started.md", "## 7.", "shell")?;
         let get = |key: &str| {
-            let command = connect[0].replace("endpoint health", &format!("get {key}"));
+            let command = connect[0]
+                .replace("/opt/bin/", "")
+                .replace("put /app/color green", &format!("get {key}"));
             client.root_text(&["sh", "-ec", &user.read(&command)])
         };
         assert_eq!(get("/app/color")?, "/app/color\ngreen");

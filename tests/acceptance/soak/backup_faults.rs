@@ -10,7 +10,7 @@ use lab::{
 use planner::backup::BackupName;
 use tests::{Outcome, Run, Site, cluster::until, page::code};
 
-use crate::backups::{Age, GUIDE, TAKE, found};
+use crate::backups::{Age, TAKE, found};
 
 /// Writes until the quota is reached, which exceeds all buffers between etcd and the store.
 const FILL: &str = "head -c 1000000 /dev/urandom > /root/value; cd /etc/etcd/ssl
@@ -125,7 +125,7 @@ fn a_store_with_its_own_ca_and_object_lock_takes_backups() -> Outcome {
     let site = Site::prepared("locked", vec![HostSpec::new(Release::Trixie)])?;
     let gateway = site.lab.network().ok_or("a network")?.gateway(Family::V4);
     let tls = rcgen::generate_simple_self_signed([gateway.to_string()])?;
-    let [certificate, key] = ["minio-ca.pem", "minio.key"].map(|name| site.directory().join(name));
+    let [certificate, key] = ["s3-ca.pem", "minio.key"].map(|name| site.directory().join(name));
     fs::write(&certificate, tls.cert.pem())?;
     fs::write(&key, tls.signing_key.serialize_pem())?;
     let bucket = Bucket::absent_with_tls(gateway, [&certificate, &key])?;
@@ -147,10 +147,13 @@ fn a_store_with_its_own_ca_and_object_lock_takes_backups() -> Outcome {
         &lock,
         &format!("{}/{}", bucket.endpoint(), bucket.name()),
     ])?;
-    let s3 = code(GUIDE, "## 2.", "terraform")?
-        .concat()
+    let schedules = code("docs/guides/getting-started.md", "## 6.", "terraform")?.concat();
+    let of_cluster = schedules.find("  secrets_version").map(|start| &schedules[start..]);
+    let (s3, _) = of_cluster.and_then(|rest| rest.split_once("\n}\n")).ok_or("a schedule")?;
+    let s3 = s3
+        .replace("s3 {", "s3 {\nca_certificate = file(\"s3-ca.pem\")")
         .replace("acme-etcd", bucket.name())
-        .replace("https://minio.example:9000", &bucket.endpoint())
+        .replace("https://s3.example.org", &bucket.endpoint())
         .replace("etcd-backup", bucket::KEY);
     let (cluster, age) = (site.with("")?, Age::new(site.directory())?);
     let apply = |s3: &str, secret: &str, version: u8| {

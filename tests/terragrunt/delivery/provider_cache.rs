@@ -12,7 +12,7 @@ use crate::tree::Tree;
 fn init_finds_the_installed_provider() -> Outcome {
     let mut tree = Tree::new()?;
     let home = tree.live("..").canonicalize()?;
-    let guide = read("docs/guides/many-clusters.md")?;
+    let guide = read("terragrunt-examples/README.md")?;
     let (_, section) = guide.split_once("### Provider cache").ok_or("a section")?;
     let settings = example(section).ok_or("a CLI configuration")?;
     fs::write(home.join(".terraformrc"), settings.replace("/home/ops", &home.to_string_lossy()))?;

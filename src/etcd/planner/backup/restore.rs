@@ -63,8 +63,8 @@ pub struct RestoreConfig {
     #[tf(flatten)]
     pub source: RestoreSource,
     /// Whether to always send the backup to the hosts over SSH. Otherwise each host first tries to
-    /// [download it](../guides/backup-storage.md#how-a-restore-reaches-the-hosts) from the bucket.
-    /// Default: `false`.
+    /// download it from the bucket, with a presigned URL and a key for only that backup. Set this
+    /// if the hosts must not contact the bucket, or if their route is slower. Default: `false`.
     #[tf(optional)]
     pub stream_through_controller: Attr<bool>,
     #[tf(optional, description = KMS_ENDPOINT)]

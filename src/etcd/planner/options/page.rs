@@ -27,13 +27,6 @@ extra_options = {
 You can use any current or former name of an option, with or without the `experimental-` prefix. The provider writes the
 name that each member's version expects. Changing an option triggers a rolling restart, which the plan shows.
 
-## HTTP clients
-
-Patroni and APISIX use etcd's gRPC gateway, which serves JSON over HTTP. Enable it with [`http_gateway`](clients.md#http-gateway).
-A cluster with `take_over` keeps its gateway unless you disable `enable-grpc-gateway`.
-
-`/metrics` and `/health` are served over HTTP at `metrics_port`.
-
 ## Configurable options
 
 | Option | Valid values | Default | In 3.5 | In 3.6 | In 3.7 | Description |

@@ -25,8 +25,8 @@ const PLUGINS: &str = ".terraform.d/plugins";
 pub(super) enum Error {
     #[error(
         "this build has no helper for hosts, so it could not manage any. Nothing was installed. \
-         Build it with `cargo lab install` in a clone, or set ETCD_NODE_PATH to a \
-         static etcd-node binary"
+         Build it with `cargo lab install` in a clone, or set ETCD_NODE_PATH to a static \
+         etcd-node binary, now and for every plan and apply"
     )]
     NoHelper,
     #[error("cannot locate the plugin directory: HOME is not set. Set it, or pass --directory")]

@@ -16,9 +16,18 @@ use tf_plugin::provider::{ListResource, Listed};
 use super::inventory::{Inventory, node_for_host};
 use crate::{context::Shared, etcd_status::HostAccess, on_hosts::identity};
 
-const GUIDE: &str = "Requires Terraform 1.14 or later. OpenTofu users can run the `discover` \
-                     command instead. See [Take over an existing \
-                     cluster](../guides/take-over-an-existing-cluster.md#with-terraform-query).";
+const GUIDE: &str = "\
+    Requires Terraform 1.14 or later. OpenTofu users can run \
+    [`discover`](../guides/take-over-an-existing-cluster.md), \
+    which also finds backup schedules and client certificates. Review the result before you \
+    apply:\n\n\
+    - It comes from the hosts' record of the last change. A change to only `deletion_protection`, \
+    `delete_data` or `forget_unreachable` is not recorded, nor are blocks such as \
+    `final_snapshot` and `timeouts`.\n\
+    - Replace each cluster's `issuer` with a reference, such as `etcd_step_ca.found_0.issuer`, so \
+    that the cluster follows changes to the CA.\n\
+    - The query does not know which resources a state already has. Select with `names`, so that no \
+    two states manage the same cluster.";
 
 /// The `config` block.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
