@@ -144,7 +144,9 @@ mod soak {
         let expected = add_backups_and_a_client(&site, &newcomer, &bucket, &expected)?;
         let commands = code(GUIDE, "## 8.", "shell")?;
         newcomer.follow(&commands[0])?.expect_output(&code(GUIDE, "## 8.", "text")?.concat());
-        newcomer.follow(&commands[1])?.expect_ok();
+        let undone = newcomer.follow(&commands[1])?;
+        let in_readme = code("README.md", "## What sets it apart", "text")?.concat();
+        in_readme.lines().skip(1).for_each(|line| undone.expect_output(line));
         let member = Member { cluster: "k8s", ..site.member(1) };
         assert_eq!(member.etcdctl(&["get", "/app/color"])?, "/app/color\ngreen");
 
