@@ -11,7 +11,7 @@
 /// Precedes the time among the pairs of `OWNER ID`.
 pub const WORD: &str = "as-of";
 
-/// Holds the time in the commands that 0.7.0 printed. They live on in tickets, and would run
+/// Holds the time in printed commands that have no `as-of`. They live on in tickets, and would run
 /// unguarded if the helper ignored it.
 pub const VARIABLE: &str = "ETCD_NODE_AS_OF";
 

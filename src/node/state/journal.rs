@@ -21,7 +21,6 @@ struct Entry {
     written_by: String,
     owner: String,
     id: String,
-    /// Stored as "wish" since 0.1.0.
     #[serde(rename = "wish")]
     fingerprint: String,
     by: String,

@@ -63,7 +63,7 @@ pub(crate) struct Owner {
     pub(crate) manifest: String,
     pub(crate) ports: Vec<u16>,
     pub(crate) items: BTreeMap<String, Item>,
-    /// When an apply last wrote to it, by the controller's clock; 0 if an older version did.
+    /// When an apply last wrote to it, by the controller's clock; 0 if that is not recorded.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(crate) changed_ms: i64,
     /// The copies of its data that were moved aside. They are deleted with its data.

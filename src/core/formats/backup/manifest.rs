@@ -30,8 +30,8 @@ pub struct Manifest {
     pub etcd_version: String,
     /// A lower bound: the snapshot stream does not report its exact revision.
     pub revision_at_least: i64,
-    /// Whether that member had quorum. `None` in manifests before 0.6.0, and for other objects than
-    /// snapshots.
+    /// Whether that member had quorum. `None` if the manifest does not record it, as for other
+    /// objects than snapshots.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub has_quorum: Option<bool>,
     /// The number of keys at that revision, if they were counted.
@@ -42,11 +42,11 @@ pub struct Manifest {
     /// SHA-256 of the database in hex, as etcd appends it to the snapshot. It is not the checksum
     /// of any file.
     pub sha256: String,
-    /// What `sha256sum` prints for the decrypted and decompressed snapshot; empty in manifests
-    /// before 0.2.2.
+    /// What `sha256sum` prints for the decrypted and decompressed snapshot; empty if the
+    /// manifest does not record it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub snapshot_sha256: String,
-    /// What `sha256sum` prints for the encrypted object; empty in manifests before 0.2.2.
+    /// What `sha256sum` prints for the encrypted object; empty if the manifest does not record it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub object_sha256: String,
     /// Size of the encrypted object.
@@ -61,7 +61,7 @@ pub struct Manifest {
     /// The member's `quota-backend-bytes` and `max-request-bytes`, if set. A cluster with lower
     /// limits may be unable to hold the data.
     pub limits: BTreeMap<String, u64>,
-    /// The serial numbers of the revoked certificates. `None` in manifests before 0.4.0.
+    /// The serial numbers of the revoked certificates. `None` if the manifest has no list.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revoked: Option<BTreeSet<Serial>>,
 }
@@ -95,8 +95,8 @@ impl Manifest {
         }
     }
 
-    /// Whether the member may have missed acknowledged writes. 0.5.0 was the first release to take
-    /// a snapshot without quorum, and did not count its keys. A CA's backup has no revision.
+    /// Whether the member may have missed acknowledged writes. A manifest that does not record the
+    /// quorum lacks the count of keys if there was none. A CA's backup has no revision.
     pub fn may_lack_quorum(&self) -> bool {
         let is_uncounted =
             self.written_by == "0.5.0" && self.keys.is_none() && self.revision_at_least > 0;

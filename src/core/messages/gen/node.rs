@@ -1783,7 +1783,7 @@ pub struct Consumer {
     pub name: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
     pub id: ::prost::alloc::string::String,
-    /// The consumer's configuration, for import; empty if an older version registered it.
+    /// The consumer's configuration, for import; empty if the register lacks it.
     #[prost(string, tag = "3")]
     pub record: ::prost::alloc::string::String,
     /// The name that its members require in client certificates; empty if unknown.
@@ -1867,7 +1867,7 @@ pub struct OwnerFact {
     /// Whether it is a backup schedule whose latest backup was a local file that no longer exists.
     #[prost(bool, tag = "8")]
     pub lacks_latest_backup: bool,
-    /// When an apply last wrote to it, by the controller's clock; 0 if an older version did.
+    /// When an apply last wrote to it, by the controller's clock; 0 if that is not recorded.
     #[prost(int64, tag = "9")]
     pub changed_ms: i64,
 }

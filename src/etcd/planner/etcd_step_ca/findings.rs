@@ -297,7 +297,7 @@ fn intermediate_expires_soon(desired: &Desired, host: &HostFacts) -> bool {
     })
 }
 
-/// Whether the unit was written by an older version, without a dedicated user.
+/// Whether the unit lacks a dedicated user.
 fn runs_as_root(desired: &Desired, host: &HostFacts) -> bool {
     let file = host.files.get(&render::file(desired).path);
     let text = file.and_then(|file| file.content.as_deref());

@@ -17,7 +17,7 @@ const HIDDEN_FROM_UNITS: [&str; 5] = ["/home", "/root", "/run/user", "/tmp", "/v
 /// The mode of binaries, and of directories that services traverse.
 pub(crate) const PUBLIC: u32 = 0o755;
 
-/// The drift in the owner and mode of a managed path. Facts from older versions lack the group.
+/// The drift in the owner and mode of a managed path. Stored facts may lack the group.
 pub(crate) fn exposed(
     path: &str,
     fact: &FileFact,

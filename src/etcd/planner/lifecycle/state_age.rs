@@ -20,9 +20,9 @@
 //! renewal, the copy could revert it, with a warning. Those put no data and no access at risk, and
 //! the hosts store a second digest without them.
 //!
-//! A state without a number, from a release before 0.4.0, is taken as current. An import takes the
-//! number of the hosts. If no host in a cluster's state has the cluster any more, there is no
-//! number to compare, and the plan asks the CA's register whether it has moved.
+//! A state without a number is taken as current. An import takes the number of the hosts. If no
+//! host in a cluster's state has the cluster any more, there is no number to compare, and the plan
+//! asks the CA's register whether it has moved.
 
 use model::{Diagnostics, Path};
 use planning::text::ADDRESS;
@@ -35,7 +35,7 @@ use crate::observation::{
 /// The generation of a state, and the newest one on the observed hosts.
 #[derive(Clone, Debug)]
 pub struct StateAge {
-    /// Unknown in the state of a release without generations, and after an import by 0.4.0.
+    /// `None` if the state has no generation.
     own: Option<u32>,
     newest: Option<Generation>,
 }

@@ -177,7 +177,7 @@ fn unless_disabled(timer: &str) -> String {
 
 fn backup_rules() -> Vec<Alert> {
     vec![
-        // A schedule that an earlier release installed reports no interval.
+        // An outdated helper reports no interval.
         rule(
             "EtcdBackupIsOld",
             &format!(
@@ -313,7 +313,7 @@ fn report_rules() -> Vec<Alert> {
             "warning",
             "No host reports the backups of {{ $labels.cluster }}",
         ),
-        // Releases before 0.5.0 write only the first of these gauges.
+        // An outdated helper writes only the first of these gauges.
         rule(
             "EtcdTimersAreOutdated",
             "etcd_backup_failures unless etcd_backup_superseded unless on (instance) \

@@ -33,7 +33,7 @@ fn member(desired: &Desired, key: &NodeKey, node: &Node) -> MemberHandle {
     }
 }
 
-/// Whether an older version wrote the `cluster` output, without the certificate names.
+/// Whether the stored `cluster` output lacks the certificate names.
 pub(super) fn is_outdated(state: &Config) -> bool {
     state.cluster.known().is_some_and(|handle| handle.id.is_null())
 }

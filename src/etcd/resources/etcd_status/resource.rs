@@ -79,7 +79,7 @@ impl ProviderLogin {
 pub(crate) struct Resource {
     pub(crate) desired: Desired,
     pub(crate) nodes: BTreeMap<String, NodeConfig>,
-    /// That of its state. Releases before 0.4.0 have none.
+    /// That of its state, if it has one.
     pub(crate) generation: Option<u32>,
     pub(super) login: ExpectedLogin,
 }

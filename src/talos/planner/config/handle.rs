@@ -23,7 +23,7 @@ pub struct Handle {
     pub url: Attr<String>,
     /// Reference by digest to the OCI artifact that holds the image, if any.
     pub oci: Attr<String>,
-    // Releases 0.1.0 to 0.2.1 had no `path`, so objects written for them may omit it.
+    // A hand-written or stored object may omit it.
     /// The `local_file` on the machine that ran the apply, if any.
     #[tf(optional)]
     pub path: Attr<String>,

@@ -80,7 +80,7 @@ pub(super) fn certificates(
         {
             found.push(requested(remedy));
         }
-        // Facts from older releases do not include the owner.
+        // Stored facts may lack the owner.
         if !certificate.user.is_empty()
             && (certificate.mode != CERTIFICATE_MODE || certificate.user != desired.user)
         {

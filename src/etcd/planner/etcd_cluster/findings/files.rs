@@ -183,8 +183,7 @@ fn differences(
     let expected = unquoted(effective(desired, key, node));
     let mut names: BTreeSet<&String> = actual.keys().chain(expected.keys()).collect();
     if desired.adoption.keeps_gateway && !is_edited {
-        // 0.2.1 wrote the file without the gateway option, and a provider upgrade must not restart
-        // members.
+        // The file may lack the gateway option, and a provider upgrade must not restart members.
         names.retain(|name| *name != GATEWAY);
     }
     if !is_edited {

@@ -173,7 +173,7 @@ fn fingerprint_without(left_out: &[&str], desired: &Desired, key: &NodeKey, node
     options.retain(|name, _| !left_out.contains(&name.as_str()));
     options.remove("wal-dir");
     if desired.adoption.keeps_gateway {
-        // The fingerprint that 0.2.1 recorded for the same configuration.
+        // The fingerprint of a member that was converged without the gateway.
         options.insert(GATEWAY.to_owned(), "false".to_owned());
     }
     options.insert("data-dir".to_owned(), quote(&Disks::default().paths(&desired.name, key).data));
@@ -360,7 +360,7 @@ pub(crate) fn significant_lines(unit: &str) -> Vec<&str> {
         "User=",
         "Environment=HTTPS_PROXY=",
         "OnCalendar=",
-        // Renewal units of older releases have no sandbox.
+        // An installed renewal unit may lack the sandbox.
         "ProtectSystem=",
     ]
     .iter()

@@ -19,7 +19,7 @@ pub struct Adoption {
     /// Members keep etcd's default, an enabled gRPC gateway, because the configuration does not set
     /// the option.
     ///
-    /// This alone never causes a restart: members that 0.2.1 converged run without the gateway
+    /// This alone never causes a restart: members that were converged without the gateway run so
     /// until their configuration file is written for another reason.
     pub keeps_gateway: bool,
 }

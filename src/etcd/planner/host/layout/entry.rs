@@ -11,7 +11,7 @@ use crate::{
     observation::facts::{FileKind, HostFacts},
 };
 
-/// A directory that exists on every host and that this version observes. Facts from older versions
+/// A directory that exists on every host, and that every refresh observes. Stored facts may
 /// lack it.
 const OBSERVED_DIRECTORY: &str = "/opt";
 

@@ -30,7 +30,7 @@ pub struct EtcdFact {
     pub is_learner: bool,
     /// Its view of the member list.
     pub members: Vec<MemberFact>,
-    /// Size of its database file; 0 in facts from older versions.
+    /// Size of its database file; 0 if the stored facts lack it.
     #[serde(default)]
     pub database_size_bytes: u64,
     /// How much of that is in use; the rest is free space in the file.

@@ -35,7 +35,7 @@ pub struct FileFact {
     /// Permission bits.
     pub mode: u32,
     pub user: String,
-    /// Empty in facts from older versions.
+    /// Empty if the stored facts lack it.
     #[serde(default)]
     pub group: String,
     pub modified_ms: i64,
@@ -47,11 +47,11 @@ pub struct FileFact {
     pub owner: String,
     /// Whether it is a directory with entries.
     pub populated: bool,
-    /// Whether the provider created it. `false` in facts from older versions.
+    /// Whether the provider created it. `false` if the stored facts lack it.
     #[serde(default, rename = "made")]
     pub is_created: bool,
     /// The first path in a data directory that has a different owner than the directory. Empty if
-    /// there is none, and in facts from older versions.
+    /// there is none, or if the stored facts lack it.
     #[serde(default, rename = "stranger")]
     pub misowned_path: String,
     /// The size of the database in a data directory, which a stopped member cannot report.
@@ -59,7 +59,7 @@ pub struct FileFact {
     pub database_bytes: Option<u64>,
     /// Target of a link.
     pub link_target: String,
-    /// What the secrets file of a backup schedule holds. Empty in facts from older versions.
+    /// What the secrets file of a backup schedule holds. Empty if the stored facts lack it.
     #[serde(default, skip_serializing_if = "SecretInventory::is_empty")]
     pub secrets: SecretInventory,
 }

@@ -25,7 +25,7 @@ pub struct JournalFact {
     /// Whether it has finished, although the resource is not yet known to be in a state.
     #[serde(default, rename = "is_made")]
     pub is_finished: bool,
-    /// When the entry was written, by the host's clock; 0 if an older version wrote it.
+    /// When the entry was written, by the host's clock; 0 if that is not recorded.
     #[serde(default)]
     pub since_ms: i64,
     /// The `state_name` of the provider that wrote it.

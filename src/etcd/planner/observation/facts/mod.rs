@@ -69,7 +69,7 @@ pub struct HostFacts {
     /// Whether the schedule's latest backup was a local file that no longer exists.
     #[serde(skip)]
     pub lacks_latest_backup: Transient<bool>,
-    /// `None` in facts from older versions.
+    /// `None` if the stored facts lack it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub installation: Option<Installation>,
     #[serde(default, skip_serializing_if = "LoginFiles::is_current")]
@@ -118,7 +118,7 @@ pub struct HostFacts {
     /// Details of those users. Not stored, because they matter only when a user is chosen.
     #[serde(skip)]
     pub accounts: Transient<BTreeMap<String, AccountFact>>,
-    /// Whether the helper that timers run exists and starts. `None` in facts from older versions.
+    /// Whether the helper that timers run exists and starts. `None` if the stored facts lack it.
     #[serde(default)]
     pub timer_helper: Option<bool>,
     /// The version of the timers' helper, if it is a different build from this provider's helper.

@@ -37,7 +37,7 @@ pub struct CertificateFact {
     /// Permission bits of the certificate.
     #[serde(default)]
     pub mode: u32,
-    /// Owner of the certificate file. Empty in facts from older versions.
+    /// Owner of the certificate file. Empty if the stored facts lack it.
     #[serde(default)]
     pub user: String,
     /// The timer's daily renewal test.
@@ -46,7 +46,7 @@ pub struct CertificateFact {
     /// When the renewal test began to fail.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub renewal_fails_since_ms: i64,
-    /// The earliest expiry in the certificate's chain; 0 in facts from older versions.
+    /// The earliest expiry in the certificate's chain; 0 if the stored facts lack it.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub chain_not_after_ms: i64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -132,7 +132,7 @@ pub struct CaFact {
     /// consumer registers.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lacks_register: bool,
-    /// Its paths that step-ca cannot read. Empty in facts from older versions.
+    /// Its paths that step-ca cannot read. Empty if the stored facts lack it.
     #[serde(default)]
     pub closed: Vec<String>,
     /// SHA-256 of each key and certificate, by its name in messages. Empty in facts from older
@@ -145,7 +145,7 @@ pub struct CaFact {
     /// A test signature with the root, unless its key is kept offline.
     #[serde(default, skip_serializing_if = "CheckResult::has_no_error")]
     pub root_key: CheckResult,
-    /// SHA-256 of the intermediate in DER, hex. Empty in facts from older versions.
+    /// SHA-256 of the intermediate in DER, hex. Empty if the stored facts lack it.
     #[serde(default)]
     pub intermediate_fingerprint: String,
     /// The CSR for the intermediate; empty if the CA generated a root of its own.

@@ -56,13 +56,13 @@ pub struct UnitFact {
     /// The drop-ins that no longer exist, but stay in effect until systemd is reloaded.
     #[serde(skip)]
     pub deleted_drop_ins: Transient<Vec<String>>,
-    /// The service's effective commands, including drop-ins. Empty in facts from older versions.
+    /// The service's effective commands, including drop-ins. Empty if the stored facts lack it.
     #[serde(default)]
     pub exec_start: Vec<String>,
     /// The effective `User=`, including drop-ins; empty for root.
     #[serde(default)]
     pub user: String,
-    /// The user of the main process. Empty if it is not running, and in facts from older versions.
+    /// The user of the main process. Empty if it is not running, or if the stored facts lack it.
     #[serde(default)]
     pub runs_as: String,
     /// The last journal message about why it is down. Not stored, because it changes constantly.

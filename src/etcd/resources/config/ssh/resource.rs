@@ -90,7 +90,7 @@ impl WithSsh {
         let handle = &source.cluster;
         match self.role {
             Role::Authority => publish_in_issuer(values),
-            // A state of an older version gets the settings from a refresh, never from a plan.
+            // A state that lacks the settings gets them from a refresh, never from a plan.
             Role::Cluster if handle.known().is_some() && !cluster_handle::has_settings(handle) => {}
             Role::Cluster => cluster_handle::publish(values),
             Role::Dependent | Role::Snapshot => values.cluster = handle.clone(),

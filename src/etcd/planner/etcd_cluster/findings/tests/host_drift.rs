@@ -51,7 +51,7 @@ fn finds_inaccessible_binaries_and_directories() {
             node 2 (10.0.1.12): /opt has mode 0700: services cannot traverse it
             node 2 (10.0.1.12): /var/lib/etcd has mode 0750 and owner root, expected 0711 and root"#]],
     );
-    // Facts from older releases do not include directories.
+    // Stored facts may lack directories.
     let older = |observed: &mut Observed| {
         let directories = names::DIRECTORIES.map(|(path, _)| path.to_owned()).into_iter();
         let host = host_mut(observed, "2");

@@ -114,8 +114,7 @@ fn leave_commands(state: &ClusterState<'_>, keys: &[&NodeKey]) -> String {
     keys.iter().filter_map(command).collect()
 }
 
-/// Releases before 0.5.0 recorded no incarnation, but a restore has always changed etcd's own
-/// cluster ID.
+/// A manifest may lack the incarnation, but every restore changes etcd's own cluster ID.
 fn serves_other_data(view: &View, state: &ClusterState<'_>, key: &NodeKey) -> bool {
     let serving = view.known.hosts.keys().find(|key| view.known.is_healthy(key));
     let members = serving.and_then(|serving| view.known.member(serving)).zip(state.member(key));

@@ -128,7 +128,7 @@ mod tests {
             identified_cluster.spec.certificate_scope
         };
         assert_eq!(scope(&Observed::default(), &id), Some(id.clone()));
-        // A creation started by an older release has no scope.
+        // The record of a creation may lack the scope.
         assert_eq!(scope(&observed(&configured), &id), None);
         let scoped = identified(&ClusterState::new(&configured, &Observed::default()), id.clone());
         let mut facts = observed(&scoped);
