@@ -5,7 +5,7 @@
 //! requires their port, and states store what users wrote. So every part of an [`Endpoint`] is a
 //! slice of the original text.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use url::Url;
 
@@ -67,6 +67,14 @@ impl<'a> Endpoint<'a> {
     pub fn is_origin(self) -> bool {
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte);
         self.rest.is_empty() && self.authority.bytes().all(is_plain)
+    }
+
+    /// Whether it leads to the machine that uses it, and so means nothing to another.
+    pub fn is_local(self) -> bool {
+        match self.host.parse::<IpAddr>() {
+            Ok(ip) => ip.to_canonical().is_loopback() || ip.is_unspecified(),
+            Err(_) => self.host.trim_end_matches('.').rsplit('.').next() == Some("localhost"),
+        }
     }
 
     /// The address of a listener, whose host is an IP address or `localhost`.

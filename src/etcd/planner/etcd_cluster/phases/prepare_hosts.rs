@@ -17,7 +17,7 @@ use crate::{
         render::{files::has_fingerprint, running::has_ownership_mismatch},
         state::{
             cluster::ClusterState,
-            network::peer_urls::{is_renamed, must_start_at_old_address},
+            network::peer_urls::{has_lost_client_address, is_renamed, must_start_at_old_address},
             safety::may_disrupt,
         },
         step::Step,
@@ -177,10 +177,10 @@ fn defers_files(state: &ClusterState<'_>, findings: &Findings<'_>, key: &NodeKey
         has_fingerprint(&manifest.started_with, desired, key) && !state.runs_other_version(key)
     });
     // A member that is not serving and has broken files has nothing to lose.
-    let is_broken = finding.drift.is_some() && !state.is_healthy(key);
+    let is_broken =
+        (finding.drift.is_some() || has_lost_client_address(state, key)) && !state.is_healthy(key);
     // The only stopped member starts with the new files, because the old ones may be why it
     // stopped.
-
     let is_down = !state.is_up(key) && may_disrupt(state, key).is_ok();
     !is_proven && !is_broken && !is_down && !has_ownership_mismatch(state, key)
 }

@@ -5,8 +5,8 @@ use crate::{
     etcd_cluster::{
         blocker::{Blocker, Location, Obstacle},
         fixture::{
-            bare, desired, etcd_mut, file_mut, host, host_mut, id, key, lose_data, observed,
-            planned, relist, role_of, silence, stop, without_quorum,
+            bare, crash_loop, desired, etcd_mut, file_mut, host, host_mut, id, key, lose_data,
+            observed, planned, relist, role_of, silence, stop, without_quorum,
         },
         phases::members::update_peer_urls::peer_url_update,
         preflight,
@@ -384,4 +384,30 @@ fn a_new_name_for_clients_is_checked_before_the_restarts() {
         found.iter().any(|one| one.cause.contains("does not resolve on 10.0.1.11")),
         "{found:?}"
     );
+}
+
+fn with_client_network(desired: &mut Desired) {
+    for (last, node) in (1..).zip(desired.nodes.values_mut()) {
+        node.client_address = Some([10, 88, 0, last].into());
+        node.client_advertise = Some(format!("10.88.0.{last}"));
+    }
+}
+
+#[test]
+fn members_that_cannot_bind_their_client_address_get_new_files_without_a_quorum() {
+    let before = desired(3).with(with_client_network);
+    let mut facts = observed(&before);
+    for (node, address) in [("2", "10.0.1.12"), ("3", "10.0.1.13")] {
+        host_mut(&mut facts, node).addresses = vec![address.to_owned()];
+        crash_loop(&mut facts, node);
+    }
+    without_quorum(&mut facts);
+    let steps = planned(&desired(3).with_previous(&before), &facts);
+    let (first, _) = steps.split_once("wait until").expect("a wait for the quorum");
+    for node in ["2", "3"] {
+        assert!(
+            first.contains(&format!("write configuration and units on node {node}")),
+            "{steps}"
+        );
+    }
 }
