@@ -13,10 +13,10 @@ use crate::{
 
 /// Whether a member's names or addresses differ from the configured ones. Its certificates are
 /// replaced immediately before its restart. If all were replaced at once, members would reject any
-/// peer that reconnects.
+/// peer that reconnects, and clients any member that has not restarted yet.
 pub(crate) fn is_renamed(state: &ClusterState<'_>, key: &NodeKey) -> bool {
-    fn host(url: &str) -> Option<(&str, &str)> {
-        Endpoint::split(url).map(|url| (url.scheme, url.host))
+    fn host(urls: &str) -> Option<(&str, &str)> {
+        Endpoint::split(urls.split(',').next()?).map(|url| (url.scheme, url.host))
     }
     let desired = state.desired;
     let node = &desired.nodes[key];
@@ -27,6 +27,7 @@ pub(crate) fn is_renamed(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     let own = desired.peer_url_at(&node.address.to_string());
     differs("listen-peer-urls", &own)
         || differs("initial-advertise-peer-urls", &desired.peer_url(node))
+        || differs("advertise-client-urls", &desired.client_url(node))
 }
 
 /// Whether the machine of a node no longer has the address at which its member listened before this

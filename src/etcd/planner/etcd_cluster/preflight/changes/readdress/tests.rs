@@ -411,3 +411,11 @@ fn members_that_cannot_bind_their_client_address_get_new_files_without_a_quorum(
         );
     }
 }
+
+#[test]
+fn a_reverted_client_address_stays_in_the_certificate_until_its_member_restarts() {
+    let moved = desired(3).with(with_client_network).with_previous(&desired(3));
+    let steps = planned(&desired(3), &observed(&moved));
+    let (first, _) = steps.split_once("restart node").expect("a restart");
+    assert_eq!(first.matches("issue the server certificate").count(), 1, "{steps}");
+}
