@@ -337,7 +337,8 @@ pub(super) fn unfinished_rotation(
     state: &ClusterState<'_>,
     diagnostics: &mut Diagnostics,
 ) {
-    if has_unfinished_rotation(state) {
+    // A restore starts every member with certificates and roots from the configured CA.
+    if !state.desired.has_new_restore() && has_unfinished_rotation(state) {
         diagnostics
             .error(
                 Config::ISSUER,
