@@ -426,6 +426,7 @@ fn takes_over_an_unmanaged_cluster_while_clients_write() -> Outcome {
 
 mod soak {
     use super::*;
+    use crate::operations::nodes::on;
 
     #[test]
     fn a_takeover_that_is_killed_at_every_call_is_completed() -> Outcome {
@@ -470,6 +471,39 @@ mod soak {
         site.expect_no_change()?;
         site.hosts()[2].root_text(&["systemctl", "is-active", "etcd-demo-3"])?;
         assert_eq!(older.count("key")?, 1);
+        older.site.down()
+    }
+
+    #[test]
+    fn the_advice_of_doctor_recovers_the_quorum_while_take_over_is_set() -> Outcome {
+        let older = Older::new("taken-lost")?;
+        let site = &older.site;
+        let plain = fs::read_to_string(site.directory().join("main.tf"))?.replace(
+            "{ \"1\" = local.nodes[\"1\"], \"2\" = local.nodes[\"2\"] }",
+            "{ \"1\" = local.nodes[\"1\"] }",
+        );
+        let configure = |lines: &str| {
+            site.write("main.tf", &plain)?;
+            site.write("main.tf", &site.with(lines)?)
+        };
+        let adopted = "take_over = true\nconverge = \"now\"";
+        configure(adopted)?;
+        site.apply()?.expect_ok();
+        site.hosts()[1..].iter().try_for_each(Host::kill)?;
+
+        let doctor = site.tool(&["doctor"])?;
+        doctor.expect_output("Remove nodes 2, 3 from `nodes`");
+        let block = doctor.text.split_once("restore {").and_then(|(_, rest)| rest.split_once('}'));
+        on(site, &[1])?;
+        configure(&format!("{adopted}\nrestore {{{}}}", block.ok_or("a block")?.0))?;
+        site.apply()?.expect_ok();
+        for lines in [adopted, ""] {
+            configure(lines)?;
+            site.apply()?.expect_ok();
+        }
+        site.expect_no_change()?;
+        assert!(site.member(1).etcdctl(&["get", "key"])?.contains("kept"));
+        site.member(1).etcdctl(&["put", "key", "written"])?;
         older.site.down()
     }
 }

@@ -10,7 +10,7 @@ use super::{Copies, DataCopy, Place};
 use crate::{
     etcd_cluster::{
         names,
-        spec::restore::DiskSource,
+        spec::{restore::DiskSource, trust::Trust},
         state::{cluster::ClusterState, hosts::unmanaged::nodes_with_orphaned_data},
     },
     lifecycle::{leave, on_hosts::OnHosts as _},
@@ -124,7 +124,19 @@ pub(super) fn from(state: &ClusterState<'_>, copies: &Copies, copy: &DataCopy) -
     };
     all.push(Apply);
     all.push(Step("Remove the block, and apply again.".to_owned()));
+    if matches!(copy.place, Place::Member(_)) && leaves_lost_nodes_out(state) {
+        all.push(Step(
+            "Give the clients certificates from the cluster's issuer, remove `take_over`, and \
+             apply. Then add the nodes again, with new hosts."
+                .to_owned(),
+        ));
+    }
     all
+}
+
+/// While `take_over` is set, a new host would have no certificate that the members accept.
+fn leaves_lost_nodes_out(state: &ClusterState<'_>) -> bool {
+    state.desired.trust == Trust::PreviousTool && !unreachable(state).is_empty()
 }
 
 fn force_new_cluster(
@@ -147,7 +159,16 @@ fn force_new_cluster(
     let others = copies.all.iter().filter(must_move_aside).filter_map(DataCopy::node);
     let mut all: Vec<Instruction> = others.flat_map(|key| discard(state, key)).collect();
     let lost = unreachable(state);
-    all.extend(new_hosts(&lost));
+    if leaves_lost_nodes_out(state) {
+        let keys: Vec<&str> = lost.iter().map(|key| key.as_str()).collect();
+        all.push(Step(format!(
+            "Remove nodes {} from `nodes`, because no member can be added while `take_over` is \
+             set.",
+            keys.join(", ")
+        )));
+    } else {
+        all.extend(new_hosts(&lost));
+    }
     let revision = copy.revision.known().unwrap_or_default();
     let mut arguments = vec![
         ("from", quoted(&format!("member:{source}"))),
@@ -210,6 +231,13 @@ fn restore(
                 state.as_observed(key),
             ),
         }));
+        if desired.trust == Trust::PreviousTool {
+            all.push(Step(
+                "Remove `take_over`, `converge`, `retire` and `accept_losses`. The restored \
+                 members accept only certificates from the cluster's issuer."
+                    .to_owned(),
+            ));
+        }
         let lost = unreachable(state);
         all.extend(new_hosts(&lost));
         if !lost.is_empty() {

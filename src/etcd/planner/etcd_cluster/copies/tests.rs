@@ -13,7 +13,7 @@ use crate::{
             desired, etcd_mut, host_mut, key, lose, lose_data, observed, stop, without_quorum,
         },
         preflight::{View, check},
-        spec::{DiskSource, Restore, Restored},
+        spec::{DiskSource, Restore, Restored, trust::Trust},
         state::lineage::recovering,
     },
     fixture::bare,
@@ -482,4 +482,14 @@ fn the_revocations_on_any_surviving_disk_are_kept() {
             Some([Serial::from(serial)].into());
     }
     assert_eq!(facts.revoked(), [7, 8].map(Serial::from).into());
+}
+
+#[test]
+fn under_take_over_the_lost_nodes_leave_until_the_takeover_has_ended() {
+    let adopted = desired(3).with(|next| next.trust = Trust::PreviousTool);
+    let advice = advice_for(&adopted, &survivor(true, bucket(1, Some(40))), &[]);
+    assert!(advice.contains("1. Remove nodes 2, 3 from `nodes`"), "{advice}");
+    assert!(advice.contains("remove `take_over`") && !advice.contains("new hosts in"), "{advice}");
+    let advice = advice_for(&adopted, &survivor(true, bucket(1, Some(90))), &[]);
+    assert!(advice.contains("Remove `take_over`") && advice.contains("new hosts in"), "{advice}");
 }
