@@ -29,7 +29,8 @@ use tf_plugin::provider::Change;
 use crate::{
     context::Context,
     on_hosts::{
-        Hosted, Job, Read, ResourceType, RunResult, Steps, Target, check_joining, import, run_steps,
+        Event, Hosted, Job, Read, ResourceType, RunResult, Steps, Target, check_joining, import,
+        run_steps,
     },
     pki::revocation,
     remote::requests::file_queries,
@@ -145,6 +146,18 @@ impl ResourceType for EtcdClientCertificate {
         observed: &'a mut Observed,
     ) -> BoxFuture<'a, Diagnostics> {
         Box::pin(withdraw::after_update(target, change, before, observed))
+    }
+
+    fn notify<'a>(
+        target: &'a Target<Desired>,
+        event: Event<'a, Self>,
+    ) -> BoxFuture<'a, Diagnostics> {
+        Box::pin(async move {
+            match event {
+                Event::Changing { known } => withdraw::keep_renew_endpoint(target, known).await,
+                _ => Diagnostics::new(),
+            }
+        })
     }
 
     fn remove<'a>(

@@ -18,6 +18,17 @@ use crate::{
     pki::{renew_endpoint, revocation},
 };
 
+/// Tells the CA that a host still needs `/renew`. The update may never reach that host, and the CA
+/// disables the endpoint as soon as its clusters do without it.
+pub(super) async fn keep_renew_endpoint(target: &Target<Desired>, known: &Observed) -> Diagnostics {
+    let recorded = target.desired.nodes.keys().filter(|key| known.hosts.contains_key(key));
+    if target.desired.has_timers && known.needs_renew_endpoint(recorded) {
+        report(target, true).await
+    } else {
+        Diagnostics::new()
+    }
+}
+
 /// Revokes what the update has withdrawn, and drops that from `observed`.
 pub(super) async fn after_update(
     target: &Target<Desired>,
@@ -28,10 +39,12 @@ pub(super) async fn after_update(
     let Change { prior, planned, .. } = change;
     let desired = &target.desired;
     let mut diagnostics = Diagnostics::new();
-    let before = before.clone().with_certificates_of(&Observed::stored(&change.private));
+    let known = Observed::stored(&change.private);
+    let before = before.clone().with_certificates_of(&known);
     let is_needed = needs_renew_endpoint(desired, observed);
     if is_needed
         || needs_renew_endpoint(desired, &before)
+        || needs_renew_endpoint(desired, &known)
         || prior.renew_trigger != planned.renew_trigger
     {
         diagnostics.extend(report(target, is_needed).await);

@@ -24,7 +24,7 @@ pub(super) async fn follow(target: &Target<Desired>, event: Event<'_, EtcdCluste
             _ => Diagnostics::new(),
         },
         Event::Changed { prior } => update(ca, desired, prior).await,
-        Event::GenerationRecorded => Diagnostics::new(),
+        Event::Changing { .. } | Event::GenerationRecorded => Diagnostics::new(),
         Event::Removed => certify::forget(ca, desired).await,
     }
 }

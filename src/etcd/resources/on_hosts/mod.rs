@@ -246,6 +246,10 @@ pub(crate) enum Event<'a, K: ResourceType> {
         view: &'a View<K::Desired>,
         id: &'a str,
     },
+    /// An update starts, which may reach none of the hosts. `known` is what the state has of them.
+    Changing {
+        known: &'a Observed,
+    },
     /// The steps of an update are complete.
     Changed {
         prior: &'a Read<K::Desired>,

@@ -49,6 +49,9 @@ pub(super) async fn update<K: ResourceType>(
     if let Ok(context) = ready(setup)
         && let Ok(Some(known)) = Observed::load(&change.private)
     {
+        if let Ok(target) = Target::read::<K>(&context, &change.planned) {
+            collected.extend(K::notify(&target, Event::Changing { known: &known }).await);
+        }
         // The plan has already reported these diagnostics.
         let ignored = &mut Diagnostics::new();
         let planned = K::read(&change.planned, &context.archives, ignored);

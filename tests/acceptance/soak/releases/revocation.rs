@@ -118,21 +118,21 @@ fn an_installation_of_0_7_0_gets_revocation_without_rejecting_a_client() -> Outc
     expect_progress(&site, primary, replica, "upgraded")?;
     assert_eq!(leadership(&site, primary)?, elected);
 
-    // The returning host and the second state still renew as they did.
+    // The second state still renews as it did.
+    scene.follow("cd second && tofu apply && tofu plan -detailed-exitcode")?;
+    scene.follow(APPLY_AND_SHOW)?.expect_output("cluster events");
+    shell(&site.hosts()[2], RENEW)?;
+    scene.follow("cd second && tofu init -upgrade && tofu apply")?;
+
+    // So does the returning host, although all clusters are upgraded.
     client.boot()?;
     renew_all(&site)?;
     assert!(accepts(&site, FILES));
     shell(client, &format!("mkdir /root/copy; cp {FILES}-* /root/copy"))?;
-    scene.follow("cd second && tofu apply && tofu plan -detailed-exitcode")?;
-    let waiting = scene.follow(APPLY_AND_SHOW)?;
-    waiting.expect_output("cluster events");
-    renew_all(&site)?;
-    assert!(accepts(&site, FILES) && accepts(&site, "/root/copy/etcd-demo"));
-
-    scene.follow("cd second && tofu init -upgrade && tofu apply")?;
     let finished = scene.follow(APPLY_AND_SHOW)?;
     assert!(!finished.text.contains("cluster events"), "{finished}");
     renew_all(&site)?;
+    assert!(accepts(&site, FILES) && accepts(&site, "/root/copy/etcd-demo"));
 
     // A copy from before the upgrade can no longer be renewed, and ends with its resource.
     let renew = "/opt/etcd-node/current/etcd-node renew --force --issuer \
