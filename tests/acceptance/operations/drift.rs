@@ -385,6 +385,20 @@ mod soak {
         // The new provisioner signs.
         site.hosts()[1].root_text(&["rm", "/etc/etcd/ssl/etcd-demo-2-client.crt"])?;
         site.apply()?.expect_ok();
+        // It refuses the other certificates' credentials, which their timers find out.
+        let renew = "/opt/etcd-node/current/etcd-node renew --issuer /etc/etcd/issuers/main.json \
+                     --certificate /etc/etcd/ssl/etcd-demo-2-peer.crt --key \
+                     /etc/etcd/ssl/etcd-demo-2-peer.key";
+        let on_member = |script: &str| site.hosts()[1].root_text(&["sh", "-ec", script]);
+        on_member("find /var/lib/etcd-node -name '*proof.json' -delete")?;
+        property::assert_error(on_member(renew), "401 Unauthorized");
+        site.apply()?.expect_output("issue the peer certificate of node 2");
+        on_member(&format!("{renew} --force"))?;
+        // So does a renewal that is due.
+        let due = format!("{} --force", renew.replace("peer", "server"));
+        property::assert_error(on_member(&due), "401 Unauthorized");
+        site.apply()?.expect_output("issue the server certificate of node 2");
+        on_member(&due)?;
         // It is retried for a minute, not for the timeout of the whole change.
         let good = std::fs::read_to_string(site.directory().join("main.tf"))?;
         host.root_text(&["sh", "-ec", "mv /opt/bin/step-ca /root/link; systemctl stop step-ca"])?;

@@ -1572,7 +1572,7 @@ pub struct CertificateFact {
     /// SHA-256 (hex) of the leaf's public key.
     #[prost(string, tag = "25")]
     pub key_fingerprint: ::prost::alloc::string::String,
-    /// Whether it has a credential with which a renewal keeps the serial number.
+    /// Whether it has a credential with which a renewal keeps the serial number, and the CA has not refused that.
     #[prost(bool, tag = "26")]
     pub has_credential: bool,
 }

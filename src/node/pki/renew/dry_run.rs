@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use super::{FORMAT, Prepared, Request, path_of, prepare, request_renewal};
+use super::{FORMAT, NotRenewed, Prepared, Request, path_of, prepare, request_renewal};
 use crate::{
     clock,
     failure::blocking,
@@ -31,6 +31,9 @@ struct DryRun {
     /// Empty on success.
     error: String,
     fails_since_ms: i64,
+    /// The fingerprint of the certificate, if the CA has refused it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    refused: Option<String>,
 }
 
 impl DryRun {
@@ -66,13 +69,47 @@ async fn attempt(
     root: &Root,
     request: &Request,
     holder: Option<&'static str>,
-) -> Result<(), String> {
+) -> Result<(), NotRenewed> {
     let request = Request { force: true, ..request.clone() };
     let root = root.clone();
     let prepared = blocking("renew", move || prepare(&root, &request, holder));
     match prepared.await.map_err(|failed| failed.to_string())? {
         Prepared::Due(due) => request_renewal(&due).await.map(|_| ()),
         Prepared::NotDue(_) => Ok(()),
+    }
+}
+
+fn record_attempt(
+    root: &Root,
+    request: &Request,
+    current: &CertificateFact,
+    result: Result<(), NotRenewed>,
+) -> Result<DryRun, String> {
+    let known = DryRun::load(root, &request.path).unwrap_or_default();
+    let is_refused = result.as_ref().is_err_and(|error| error.is_refused);
+    let last_run = DryRun {
+        refused: is_refused.then(|| current.fingerprint.clone()),
+        format: FORMAT,
+        written_by: record::VERSION.to_owned(),
+        key: request.key_path.clone(),
+        issuer: request.issuer_path.clone(),
+        ..known.after(result.map_err(|error| error.why), clock::now_ms())
+    };
+    let path = DryRun::path(root, &request.path);
+    record::write(&path, &last_run).map_err(|failed| failed.to_string())?;
+    Ok(last_run)
+}
+
+/// Records that the CA has refused a real renewal, because no dry run follows once one is due.
+pub(super) fn record_refusal(
+    root: &Root,
+    request: &Request,
+    current: &CertificateFact,
+    error: NotRenewed,
+) {
+    if error.is_refused {
+        // The failed renewal is reported in any case.
+        let _ = record_attempt(root, request, current, Err(error));
     }
 }
 
@@ -87,15 +124,7 @@ pub(super) async fn run_if_due(
         return Ok(String::new());
     }
     let result = attempt(root, request, Some("trial")).await;
-    let last_run = DryRun {
-        format: FORMAT,
-        written_by: record::VERSION.to_owned(),
-        key: request.key_path.clone(),
-        issuer: request.issuer_path.clone(),
-        ..known.after(result, clock::now_ms())
-    };
-    let path = DryRun::path(root, &request.path);
-    record::write(&path, &last_run).map_err(|failed| failed.to_string())?;
+    let last_run = record_attempt(root, request, current, result)?;
     if last_run.error.is_empty() {
         return Ok(String::new());
     }
@@ -109,8 +138,12 @@ pub(super) async fn run_if_due(
 pub(crate) fn add_last_result(root: &Root, fact: &mut CertificateFact) {
     if let Some(last_run) = DryRun::load(root, &fact.path).filter(|last_run| {
         // Ignore a result that predates the current certificate.
-        fact.key_present && last_run.tried_ms >= fact.not_before_ms
+        fact.key_present
+            && last_run.tried_ms >= fact.not_before_ms
+            && last_run.refused.as_ref().is_none_or(|refused| *refused == fact.fingerprint)
     }) {
+        // A CA with another provisioner key accepts no earlier credential.
+        fact.has_credential &= last_run.refused.is_none();
         fact.renewal_error = Some(last_run.error);
         fact.renewal_fails_since_ms = last_run.fails_since_ms;
     }
@@ -118,7 +151,9 @@ pub(crate) fn add_last_result(root: &Root, fact: &mut CertificateFact) {
 
 /// Repeats a failed dry run, and clears the error in `fact` if it now succeeds.
 pub(crate) async fn confirm(root: &Root, fact: &mut CertificateFact) {
-    let Some(last_run) = DryRun::load(root, &fact.path) else {
+    // An apply does not repeat the dry run, so it reissues a refused certificate in any case.
+    let last_run = DryRun::load(root, &fact.path).filter(|last_run| last_run.refused.is_none());
+    let Some(last_run) = last_run else {
         return;
     };
     let request = Request {

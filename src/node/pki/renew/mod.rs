@@ -97,7 +97,11 @@ async fn renew(root: &Root, request: Request, operator: &str) -> Result<Renewal,
         Prepared::Due(due) => due,
     };
     let renewed = request_renewal(&due).await;
-    let (text, url) = renewed.map_err(|why| renewal_failed(&request.path, &due, &why))?;
+    let (text, url) = renewed.map_err(|error| {
+        let failed = renewal_failed(&request.path, &due, &error.why);
+        dry_run::record_refusal(root, &request, &due.before, error);
+        failed
+    })?;
     let mut offered = CertificateFact::default();
     x509::describe(&mut offered, text.as_bytes(), None);
     if !request.force && !is_worth_installing(&due.before, &offered, clock::now_ms()) {
@@ -360,19 +364,36 @@ fn is_due(present: &CertificateFact, now_ms: i64) -> bool {
     now_ms >= due_ms(present)
 }
 
+/// Why a certificate was not renewed.
+#[derive(Debug)]
+struct NotRenewed {
+    why: String,
+    /// Whether the CA has answered, and does not accept the certificate or its credential.
+    is_refused: bool,
+}
+
+impl<T: Into<String>> From<T> for NotRenewed {
+    fn from(why: T) -> Self {
+        Self { why: why.into(), is_refused: false }
+    }
+}
+
 /// Tries each URL. Returns the new chain and the URL that issued it, or all errors.
-async fn request_renewal(due: &Due) -> Result<(String, String), String> {
-    let mut errors = Vec::new();
+async fn request_renewal(due: &Due) -> Result<(String, String), NotRenewed> {
+    let (mut errors, mut is_refused) = (Vec::new(), false);
     for url in &due.urls {
         match renew_at(due, url).await {
             Ok(text) => return Ok((text, url.clone())),
-            Err(why) => errors.push(format!("{url}: {why}")),
+            Err(error) => {
+                errors.push(format!("{url}: {}", error.why));
+                is_refused |= error.is_refused;
+            }
         }
     }
     if errors.is_empty() {
-        return Err("the issuer file lists no URLs".to_owned());
+        return Err("the issuer file lists no URLs".into());
     }
-    Err(errors.join("; "))
+    Err(NotRenewed { why: errors.join("; "), is_refused })
 }
 
 fn renewal_failed(path: &str, due: &Due, why: &str) -> Failed {
@@ -393,7 +414,7 @@ fn renewal_failed(path: &str, due: &Due, why: &str) -> Failed {
     .hint(hint)
 }
 
-async fn renew_at(due: &Due, url: &str) -> Result<String, String> {
+async fn renew_at(due: &Due, url: &str) -> Result<String, NotRenewed> {
     let url = url.trim_end_matches('/');
     let request = match &due.credential {
         Some((credential, key)) => {
@@ -407,13 +428,14 @@ async fn renew_at(due: &Due, url: &str) -> Result<String, String> {
     let status = response.status();
     let text = ca::text(response).await.map_err(|error| chain(&error))?;
     if status == StatusCode::UNAUTHORIZED {
-        return Err(format!(
-            "{status}: the CA does not renew this certificate. If it is still in use, change \
-             renew_trigger and apply"
-        ));
+        let remedy = if due.credential.is_some() { "" } else { "change renew_trigger and " };
+        let why = format!(
+            "{status}: the CA does not renew this certificate. If it is still in use, {remedy}apply"
+        );
+        return Err(NotRenewed { why, is_refused: true });
     }
     if !status.is_success() {
-        return Err(format!("{status} {}", text.trim()));
+        return Err(format!("{status} {}", text.trim()).into());
     }
     let signed: ca::Signed = serde_json::from_str(&text)
         .map_err(|error| format!("its response cannot be parsed: {error}"))?;
