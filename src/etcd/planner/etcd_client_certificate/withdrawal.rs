@@ -74,7 +74,11 @@ pub(super) fn announce(view: &View, forecast: &mut Forecast) {
         let host = &before.nodes[key].host;
         desired.nodes.values().any(|node| node.host == *host)
     };
+    let has_shared_number = |holding: &Holding| {
+        leaving.contains(&holding.node) && Serial::parse(&desired.id) == Some(holding.serial)
+    };
     let may_be_in_memory = is_renamed
+        || view.known.holdings.iter().any(has_shared_number)
         || desired.nodes.keys().any(has_lost_key)
         || leaving.iter().any(is_on_remaining_host);
     let what = if is_renamed {
@@ -262,5 +266,25 @@ mod tests {
         let honest = observe(&one, &[Some(own("1", 1))], &Observed::default());
         let lying = observe(&one, &[Some(Serial::for_node("other", &key("1"), 1))], &honest);
         assert_eq!(all(&one, &lying), [own("1", 1)].into());
+    }
+
+    #[test]
+    fn the_remaining_nodes_must_reload_before_a_shared_number_is_revoked() {
+        let (mut both, one) = (with_nodes(&["1", "2"]), with_nodes(&["1"]));
+        both.nodes.get_mut(&key("2")).expect("a node").host = "10.0.9.2".to_owned();
+        let warns = |serials: [Option<Serial>; 2]| {
+            let known = observe(&both, &serials, &Observed::default());
+            let desired = Desired { reload_unit: None, ..one.clone() };
+            let view = View {
+                before: Some(both.clone()),
+                known: known.clone(),
+                ..View::of(desired, known)
+            };
+            let mut forecast = Forecast::default();
+            announce(&view, &mut forecast);
+            forecast.diagnostics.iter().any(|found| found.summary.contains("must reload"))
+        };
+        assert!(warns([Serial::parse(&both.id); 2]));
+        assert!(!warns([Some(own("1", 1)), Some(own("2", 1))]));
     }
 }
