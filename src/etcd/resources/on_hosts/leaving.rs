@@ -145,8 +145,12 @@ fn leaving_among<K: ResourceType>(
     target.hosts.set_patience(Patience::FullUnlessRecentlyFailed, |_| true);
     // No decision about quorum depends on a clean-up. A host that the refresh could not reach gets
     // one more brief attempt in each apply, and a slow host accepts that.
-    let known = Observed::stored(&change.private);
-    target.hosts.set_patience(Patience::BriefUnlessRecentlyFailed, |key| known.host(key).is_none());
+    if K::Desired::LEAVES_DEAD_HOSTS {
+        let known = Observed::stored(&change.private);
+        target
+            .hosts
+            .set_patience(Patience::BriefUnlessRecentlyFailed, |key| known.host(key).is_none());
+    }
     Ok(Some(target))
 }
 
