@@ -273,6 +273,11 @@ fn read_lifetimes(config: &Config, diagnostics: &mut Diagnostics) -> [String; 3]
     });
     let [min, default, max] =
         [0, 1, 2].map(|index: usize| duration::milliseconds(&lifetimes[index]));
+    if min == Some(0) {
+        let detail =
+            "step-ca does not start with a minimum of zero. Set a duration such as \"5m\".";
+        diagnostics.error(Config::MIN_LIFETIME, "Invalid lifetime", detail);
+    }
     let given = [
         (Config::DEFAULT_LIFETIME, &config.default_lifetime),
         (Config::MAX_LIFETIME, &config.max_lifetime),

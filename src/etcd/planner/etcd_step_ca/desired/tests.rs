@@ -55,6 +55,10 @@ fn refuses_bad_ports_and_lifetimes() {
     }
     let bad = check(|config| config.default_lifetime = "24M".into());
     assert_eq!(bad, ["default_lifetime: Invalid lifetime"]);
+    for zero in ["0", "0s"] {
+        let refused = check(|config| config.min_lifetime = zero.into());
+        assert_eq!(refused, ["min_lifetime: Invalid lifetime"]);
+    }
     let config = Config { max_lifetime: "1000 days".into(), ..Config::default() };
     let lifetimes = read_lifetimes(&config, &mut Diagnostics::new());
     assert_eq!(lifetimes, ["1h", "17520h", "24000h"], "step-ca has no unit above hours");
