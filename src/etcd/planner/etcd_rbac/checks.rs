@@ -1,6 +1,8 @@
 //! The checks that keep a change from locking out the provider, or removing access that the plan
 //! did not mention.
 
+use std::collections::BTreeSet;
+
 use formats::{etcd::etcd_request::Minor, pki::role::ROOT_USER};
 use model::{Diagnostics, Path};
 
@@ -103,6 +105,7 @@ pub fn check_announced(
     is_creation: bool,
     diagnostics: &mut Diagnostics,
 ) {
+    let announced: BTreeSet<&Step> = announced.iter().collect();
     let unannounced = steps.iter().filter(|step| step.needs_consent() && !announced.contains(step));
     let lines: Vec<String> = unannounced.map(|step| format!("  - {}", step.drift())).collect();
     if lines.is_empty() {

@@ -48,7 +48,7 @@ pub fn ends_reading(before: &Rules, after: &Rules, steps: &[Step]) -> bool {
         |step: &Step| matches!(step, Step::SetPassword { .. } | Step::RemovePassword { .. });
     let reads_less = |user: &String| {
         let kept = permissions(user, after);
-        let mut readable = permissions(user, before);
+        let mut readable = &permissions(user, before) - &kept;
         readable.retain(|permission| permission.access.includes(Access::Read));
         !is_administrator(user, after)
             && (is_administrator(user, before)
@@ -114,7 +114,7 @@ fn of_user(user: &str, before: &Rules, after: &Rules) -> Vec<String> {
     }
     let kept = permissions(user, after);
     let mut losses = Vec::new();
-    for Permission { keys, access } in permissions(user, before) {
+    for Permission { keys, access } in permissions(user, before).difference(&kept) {
         for lost in [Access::Read, Access::Write] {
             if access.includes(lost) && !covers(&kept, lost, keys) {
                 losses.push(format!("user {user:?} loses {} access within {keys}", lost.as_str()));
