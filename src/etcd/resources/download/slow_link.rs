@@ -3,7 +3,7 @@
 //! Three hosts need 110 MB of archives, which take 45 s over an uplink of 20 Mbit/s. Hosts usually
 //! reach the release pages or the mirror much faster, but must not contact them without need. So an
 //! upload is measured while it runs. Once one is slow, hosts try the download first, until that
-//! fails on one of them.
+//! fails on one of them, or is slower.
 
 use std::{sync::Mutex, time::Duration};
 
@@ -41,6 +41,16 @@ impl SlowLink {
         let Verdict::Slow { bytes_per_s } = *lock_ignoring_poison(&self.0) else { return None };
         let limit_s = MIN_DOWNLOAD_LIMIT_S.max(4 * size_bytes / bytes_per_s);
         Some(limit_s.try_into().unwrap_or(u32::MAX))
+    }
+
+    /// A download that took longer than the upload would have counts as failed.
+    pub(crate) fn record_download(&self, size_bytes: u64, elapsed: Duration) {
+        let mut verdict = lock_ignoring_poison(&self.0);
+        if let Verdict::Slow { bytes_per_s } = *verdict
+            && elapsed.as_secs() > size_bytes / bytes_per_s
+        {
+            *verdict = Verdict::DownloadFailed;
+        }
     }
 
     pub(crate) fn record_failed_download(&self) {
@@ -94,6 +104,16 @@ mod tests {
 
         link.record_failed_download();
         assert!(!is_slow(&link, 100).await);
+        assert_eq!(link.download_limit_s(10_000_000), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_download_that_is_slower_than_the_upload_is_not_repeated() {
+        let link = SlowLink::default();
+        assert!(is_slow(&link, 100).await);
+        link.record_download(10_000_000, Duration::from_secs(90));
+        assert!(link.download_limit_s(10_000_000).is_some());
+        link.record_download(10_000_000, Duration::from_secs(110));
         assert_eq!(link.download_limit_s(10_000_000), None);
     }
 }

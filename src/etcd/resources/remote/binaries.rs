@@ -195,7 +195,9 @@ impl<'a> Route<'a> {
         }
         if let Some(download_limit_s) = link.download_limit_s(size_bytes) {
             let direct = InstallHeader { download_url, download_limit_s, ..self.header.clone() };
+            let started = tokio::time::Instant::now();
             if let Some(response) = Box::pin(self.try_without_upload(direct)).await? {
+                link.record_download(size_bytes, started.elapsed());
                 return Ok(response);
             }
             link.record_failed_download();
