@@ -12,7 +12,7 @@ use std::sync::{
     Arc,
     atomic::{AtomicBool, Ordering},
 };
-use std::{io, net::IpAddr, time::Duration};
+use std::{io, time::Duration};
 
 use aws_config::{BehaviorVersion, Region, SdkConfig, timeout::TimeoutConfig};
 use aws_sdk_s3::{
@@ -23,7 +23,10 @@ use aws_sdk_s3::{
     types::ServerSideEncryption,
 };
 use aws_smithy_runtime_api::client::http::SharedHttpClient;
-use formats::backup::{Credentials, S3};
+use formats::{
+    backup::{Credentials, S3},
+    endpoint::Endpoint,
+};
 use tokio::sync::mpsc;
 
 use crate::{
@@ -219,11 +222,7 @@ impl Bucket {
         let lifetime = PresigningConfig::expires_in(LINK_LIFETIME).ok()?;
         let call = self.client.get_object().bucket(&self.name).key(path);
         let request = Box::pin(call.presigned(lifetime)).await.ok()?;
-        let url = reqwest::Url::parse(request.uri()).ok()?;
-        let host = url.host_str()?.trim_matches(['[', ']']);
-        let is_local =
-            host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback() || ip.is_unspecified())
-                || host.rsplit('.').next() == Some("localhost");
+        let is_local = Endpoint::split(request.uri())?.is_local();
         (!is_local).then(|| Link { url: request.uri().to_owned(), ca_pem: self.ca_pem.clone() })
     }
 

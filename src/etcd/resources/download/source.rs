@@ -1,6 +1,6 @@
 //! Where archives come from, and the one HTTP client that fetches them.
 
-use std::{net::IpAddr, path::PathBuf, time::Duration};
+use std::{path::PathBuf, time::Duration};
 
 use backon::{ExponentialBuilder, Retryable as _};
 use reqwest::{Method, StatusCode, Url};
@@ -52,11 +52,7 @@ impl Source {
             Self::Mirror(base) => base,
         };
         let Ok(url) = Url::parse(base) else { return false };
-        let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
-        let is_local = match host.parse::<IpAddr>() {
-            Ok(ip) => ip.to_canonical().is_loopback() || ip.is_unspecified(),
-            Err(_) => host.trim_end_matches('.').rsplit('.').next() == Some("localhost"),
-        };
+        let is_local = Endpoint::split(url.as_str()).is_none_or(Endpoint::is_local);
         !is_local && url.username().is_empty() && url.password().or_else(|| url.query()).is_none()
     }
 

@@ -1,9 +1,6 @@
 //! The checks of the old cluster that precede each join.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use formats::{
     endpoint::{Endpoint, has_scheme},
@@ -129,16 +126,13 @@ fn connection_hint(desired: &Desired, etcd: &EtcdFact) -> String {
 /// A member that was first started with etcd's defaults is listed at `localhost`, where a learner
 /// on another host would look for it.
 fn local_peer_url(state: &ClusterState<'_>, endpoint: &str, etcd: &EtcdFact) -> Option<String> {
-    let is_local = |host: &str| {
-        host == "localhost"
-            || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback() || ip.is_unspecified())
-    };
     let urls: Vec<_> = etcd.own_peer_urls().iter().filter_map(|url| Endpoint::split(url)).collect();
-    let listed = urls.first().filter(|_| urls.iter().all(|url| is_local(url.host)))?;
-    let host = Endpoint::split(endpoint)?.host;
+    let listed = urls.first().filter(|_| urls.iter().all(|url| url.is_local()))?;
+    let reached = Endpoint::split(endpoint)?;
+    let host = reached.host;
     let is_elsewhere =
         |key| state.host(key).is_some_and(|own| !own.addresses.iter().any(|ip| ip == host));
-    if is_local(host) || !state.nodes().any(is_elsewhere) {
+    if reached.is_local() || !state.nodes().any(is_elsewhere) {
         return None;
     }
     let url = format!("{}://{}", listed.scheme, address::host_port(host, listed.port?));
