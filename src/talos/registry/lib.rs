@@ -44,5 +44,6 @@ pub use manifest::{
 pub use progress::{Progress, Transferred};
 pub use push::{Outcome, Pushed};
 pub use reference::{Reference, ReferenceError, Repository};
+pub use response::is_transient;
 pub use secret::Secret;
 pub use tag::Found;

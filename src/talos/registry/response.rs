@@ -82,7 +82,7 @@ impl ErrorBody {
 }
 
 /// Whether the same request may succeed later.
-pub(crate) fn is_transient(status: StatusCode) -> bool {
+pub fn is_transient(status: StatusCode) -> bool {
     matches!(status, StatusCode::TOO_MANY_REQUESTS | StatusCode::REQUEST_TIMEOUT)
         || status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED
 }

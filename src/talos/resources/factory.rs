@@ -71,9 +71,7 @@ impl Error {
     pub(crate) fn is_transient(&self) -> bool {
         match self {
             Self::Send { source, .. } => !source.is_builder(),
-            Self::Status { status, .. } => {
-                status.is_server_error() || *status == StatusCode::TOO_MANY_REQUESTS
-            }
+            Self::Status { status, .. } => registry::is_transient(*status),
             Self::Truncated { .. } => true,
             Self::Client(_) | Self::InvalidResponse { .. } | Self::Write { .. } => false,
         }
