@@ -114,10 +114,11 @@ fn the_current_tree_changes_no_network_vm_or_machine_configuration_of_0_5_0() ->
         tree.json(&compute, &["show", "-json", "saved"]).map(|plan| plan["planned_values"].clone())
     };
     let mut before = planned_vms()?;
-    // The only difference, which reboots nothing.
+    // The only differences, which reboot nothing.
     for resource in before["root_module"]["resources"].as_array_mut().ok_or("resources")? {
-        if let Some(timeout) = resource.pointer_mut("/values/agent/0/timeout") {
-            *timeout = json!("5s");
+        if let Some(agent) = resource.pointer_mut("/values/agent/0") {
+            agent["timeout"] = json!("5s");
+            agent["wait_for_ip"] = json!([{ "disabled": true, "ipv4": null, "ipv6": null }]);
         }
     }
     tree.all("common", &["apply", "-no-color"])?.expect_ok();

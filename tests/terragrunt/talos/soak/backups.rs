@@ -212,6 +212,7 @@ fn two_recoveries_with_an_empty_bootstrap_between_them_lose_no_write() -> Outcom
     let configurations = || tree.json(CONFIG, &["output", "-json", "machine_configurations"]);
     let (before, first_set) = (configurations()?, scene.sets_of_secrets());
     fs::remove_dir_all(tree.live(".state"))?;
+    fs::remove_file(tree.live("talosconfig"))?;
     tree.pretend_artifacts()?;
     scene.import_secrets()?;
     assert!(configurations()? == before, "the set has every secret");

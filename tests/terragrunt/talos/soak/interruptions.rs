@@ -123,6 +123,12 @@ fn expect_no_change_after(release: &str, mode: &str) -> Outcome {
             fs::write(current.live(file), "locals {}\n")?;
         }
     }
+    // The upgrade step for a tree that has never chosen.
+    let shared = fs::read_to_string(current.live("common/clusters.hcl"))?;
+    if !shared.contains("\n  rolling_upgrades") {
+        let chosen = shared.replacen("locals {", "locals {\nrolling_upgrades = false\n", 1);
+        fs::write(current.live("common/clusters.hcl"), chosen)?;
+    }
     // First only the modules, as with a new `ref`.
     replace(&tree.module(""), &current.module(""))?;
     // A tree without `previous_outputs` is refused.
@@ -159,4 +165,14 @@ fn a_cluster_of_0_5_0_plans_no_change() -> Outcome {
 #[test]
 fn a_cluster_of_0_6_0_plans_no_change() -> Outcome {
     expect_no_change_after("0.6.0", "factory")
+}
+
+#[test]
+fn a_cluster_of_0_7_0_in_mode_factory_plans_no_change() -> Outcome {
+    expect_no_change_after("0.7.0", "factory")
+}
+
+#[test]
+fn a_cluster_of_0_7_0_in_mode_imager_plans_no_change() -> Outcome {
+    expect_no_change_after("0.7.0", "imager")
 }
