@@ -90,3 +90,19 @@ fn environment(desired: &Desired, key: &NodeKey) -> String {
         peers.collect::<Vec<_>>().join(",")
     )
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::etcd_cluster::{
+        fixture::{desired, key},
+        spec::client_address::ClientAddress,
+    };
+
+    #[test]
+    fn the_gateway_of_a_member_on_all_addresses_bypasses_the_proxy() {
+        let on_all = desired(3).with(|next| next.client_address = ClientAddress::All);
+        let line = environment(&on_all, &key("1"));
+        assert!(line.ends_with(",0.0.0.0:2379"), "{line}");
+    }
+}

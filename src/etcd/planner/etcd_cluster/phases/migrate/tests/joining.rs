@@ -231,3 +231,17 @@ fn the_directory_of_an_old_member_keeps_its_mode() {
     let finished = desired.with(|next| next.migration.endpoints.clear());
     assert!(planned(&finished, &observed).starts_with("prepare the host of node 1"));
 }
+
+#[test]
+fn an_old_member_that_is_listed_at_localhost_is_refused_before_a_learner_is_added() {
+    let mut observed = prepared(false);
+    for id in OLD {
+        edit_old(&mut observed, id, |etcd| {
+            let listed = etcd.members.iter_mut().find(|member| member.id == OLD[1]);
+            listed.expect("a member").peer_urls = vec!["https://localhost:2380".to_owned()];
+        });
+    }
+    let plan = planned(&joining(), &observed);
+    assert!(plan.starts_with("blocked: ") && !plan.contains("as a learner"), "{plan}");
+    assert!(plan.contains("member update a2 --peer-urls=https://10.0.2.2:2380`"), "{plan}");
+}
