@@ -1,11 +1,20 @@
 //! Cleans a host that has a member's files but no ledger entry for them.
 
-use formats::{etcd::quorum::Quorum, pki::role::Role};
+use formats::{
+    etcd::quorum::Quorum,
+    pki::{
+        revocation::{copy_path, crl_path, list_path},
+        role::Role,
+    },
+};
 
 use crate::{
     etcd_cluster::{
         names,
-        render::files::{InitialState, files},
+        render::{
+            files::{InitialState, files},
+            gateway::GatewayFiles,
+        },
         state::{cluster::ClusterState, hosts::unmanaged::forgotten},
     },
     lifecycle::leave,
@@ -42,6 +51,11 @@ fn cleanup_command(state: &ClusterState<'_>, key: &NodeKey) -> String {
     let written = files(desired, key, &desired.nodes[key], InitialState::Existing);
     let mut paths: Vec<String> = written.into_iter().map(|file| file.path).collect();
     paths.push(names::tmpfiles_rule(cluster));
+    // A configuration does not determine their content. The other members have the same
+    // revocations and token key.
+    paths.extend([list_path, crl_path, copy_path].map(|path| path(cluster)));
+    paths.extend(GatewayFiles::in_use(desired, key).map(|gateway| gateway.identity));
+    paths.extend(desired.is_password_only.then(|| desired.token_key_path(key)));
     for role in Role::ALL {
         let stem = desired.certificate_stem(key, role.as_str());
         paths.extend([format!("{stem}.crt"), format!("{stem}.key")]);
