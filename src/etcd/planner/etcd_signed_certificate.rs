@@ -14,6 +14,8 @@ use crate::{
 
 /// The `status` of a certificate that needs no apply.
 pub const READY: &str = "ready";
+/// The `status` after an interrupted destroy or replacement. A reissue needs a new serial number.
+pub const REVOKED: &str = "revoked";
 
 /// Signs a certificate signing request for a client that is not an SSH host, such as a
 /// [pod](../guides/certificates.md#certificates-for-pods). The private key stays with the client,
@@ -69,7 +71,8 @@ pub struct Issued {
     /// reissues the certificate.
     #[tf(computed)]
     pub renew_at: Attr<String>,
-    /// `ready`, `renewal is due` or `expired`, as of the last refresh.
+    /// `ready`, `renewal is due` or `expired`, as of the last refresh. It is `revoked` after an
+    /// interrupted destroy, if the cluster is in the same state.
     #[tf(computed)]
     pub status: Attr<String>,
 }

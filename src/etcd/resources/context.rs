@@ -9,7 +9,7 @@ use std::{
     },
 };
 
-use formats::mutex::lock_ignoring_poison;
+use formats::{mutex::lock_ignoring_poison, pki::serial::Serial};
 use host::{HostKey, Secret, SshTarget};
 use model::Diagnostic;
 use planner::{
@@ -49,6 +49,8 @@ pub(crate) struct Context {
     pub(crate) recording: tokio::sync::Mutex<()>,
     /// The certificates of the CAs that this run has planned, by their URLs.
     pub(crate) authorities: Mutex<HashMap<Vec<String>, Vec<Certificate>>>,
+    /// The revocation list of each cluster that this run has refreshed, by its ID.
+    pub(crate) revoked: Mutex<HashMap<String, BTreeSet<Serial>>>,
     /// For each cluster, held while a snapshot is taken.
     pub(crate) snapshots: Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>,
 }
@@ -70,6 +72,12 @@ impl Context {
 
     pub(crate) fn is_disposable(&self, id: &str) -> bool {
         self.names.has(When::Planned, &format!("disposable {id}"))
+    }
+
+    pub(crate) fn is_revoked(&self, cluster_id: &str, serial: Serial) -> bool {
+        lock_ignoring_poison(&self.revoked)
+            .get(cluster_id)
+            .is_some_and(|list| list.contains(&serial))
     }
 
     /// Whether a plan leaves this host unobserved instead of failing, as for a pull request: it has

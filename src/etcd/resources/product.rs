@@ -84,6 +84,7 @@ impl Etcd {
                 issued: Mutex::default(),
                 recording: tokio::sync::Mutex::default(),
                 authorities: Mutex::default(),
+                revoked: Mutex::default(),
                 snapshots: Mutex::default(),
             }
         }));

@@ -77,5 +77,14 @@ fn signs_only_the_key_of_a_request_and_reissues_in_time() -> Outcome {
     assert_eq!(second["status"], "ready");
     shell(host, put)?;
     site.expect_no_change()?;
+
+    // A replacement is killed after the revocation, so the state keeps the revoked certificate.
+    let state = fs::read_to_string(site.directory().join("terraform.tfstate"))?;
+    site.run(&["apply", "-auto-approve", &format!("-replace={CERTIFICATE}")])?.expect_ok();
+    site.write("terraform.tfstate", &state)?;
+    site.apply()?.expect_output("\"revoked\"");
+    deliver(&site, host)?;
+    shell(host, put)?;
+    site.expect_no_change()?;
     site.down()
 }

@@ -9,7 +9,7 @@ use futures::future::BoxFuture;
 use host::proto::SignRequest;
 use model::{Diagnostic, Diagnostics, Model as _, Schema};
 use planner::{
-    etcd_signed_certificate::{Config, Issued, READY, Schedule},
+    etcd_signed_certificate::{Config, Issued, READY, REVOKED, Schedule},
     name::Name,
     pki::revocation::is_enabled,
 };
@@ -112,7 +112,8 @@ impl EtcdSignedCertificate {
     async fn reissue(&self, change: &Change<Config>) -> Result<Outcome<Config>, Diagnostics> {
         let Change { prior, planned, .. } = change;
         if !withdraws(change) {
-            return self.issue(planned.clone(), serial(prior)).await;
+            let is_revoked = prior.issued.status.as_deref() == Some(REVOKED);
+            return self.issue(planned.clone(), serial(prior).filter(|_| !is_revoked)).await;
         }
         let mut outcome = self.issue(planned.clone(), None).await?;
         // The previous certificate is valid only for the previous cluster, which may be gone.
@@ -163,14 +164,18 @@ impl Resource<Config> for EtcdSignedCertificate {
     /// Only the refresh reads the clock, so that the plan is the same when the apply repeats it.
     fn read(&self, mut current: Current<Config>) -> BoxFuture<'_, Outcome<Config>> {
         Box::pin(async move {
+            let run = ready(&self.0.get()).ok();
+            let cluster = current.state.cluster.or_default().id.or_default();
+            let revocation = run.as_ref().zip(serial(&current.state));
+            let is_revoked =
+                revocation.is_some_and(|(run, serial)| run.is_revoked(&cluster, serial));
             let issued = &mut current.state.issued;
             let schedule = Schedule {
                 renew_at: issued.renew_at.or_default(),
                 expires_at: issued.expires_at.or_default(),
             };
-            issued.status = schedule.status(now_ms()).into();
-            let cluster = current.state.cluster.or_default().id.or_default();
-            let is_disposable = ready(&self.0.get()).is_ok_and(|run| run.is_disposable(&cluster));
+            issued.status = if is_revoked { REVOKED } else { schedule.status(now_ms()) }.into();
+            let is_disposable = run.is_some_and(|run| run.is_disposable(&cluster));
             current.private = if is_disposable { DISPOSABLE.to_vec() } else { Vec::new() };
             Outcome::unchanged(current, Diagnostics::new())
         })

@@ -114,7 +114,8 @@ pub(crate) async fn revoke(
         delivery.is_stored().then_some(Recipient { key, configuration_to_close: closes })
     };
     let recipients = deliveries.iter().filter_map(recipient).collect();
-    let installed = install(hosts, (&cluster.name, &cluster.id), &serials, recipients).await;
+    let installed =
+        install(hosts, (&cluster.name, &cluster.id), &serials, recipients, Listing::WithCrl).await;
     for (key, error) in installed.failures {
         deliveries.insert(key, Delivery::Failed(error.line()));
     }
@@ -172,13 +173,23 @@ pub(crate) struct Installed<'a> {
     pub(crate) warnings: Diagnostics,
 }
 
-/// Adds numbers to the CRLs, closes the connections, and only then adds them to the lists. After an
-/// interruption, the next apply therefore finds a list that is behind, and repeats all of it.
+/// When the numbers are added to the lists, which a cluster's refresh reads.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Listing {
+    /// For a certificate whose resource repeats an interrupted revocation. If that resource is kept
+    /// instead, it learns from the lists that its certificate is revoked.
+    WithCrl,
+    /// For a cluster, which repeats all of an interrupted revocation because a list is behind.
+    AfterClosing,
+}
+
+/// Adds numbers to the CRLs and the lists, and closes the connections.
 pub(crate) async fn install<'a>(
     hosts: &Hosts,
     (cluster, id): (&Name, &str),
     serials: &BTreeSet<Serial>,
     recipients: Vec<Recipient<'a>>,
+    listing: Listing,
 ) -> Installed<'a> {
     let mut failures = Vec::new();
     let mut write = async |recipients: Vec<Recipient<'a>>, is_provisional| {
@@ -204,10 +215,14 @@ pub(crate) async fn install<'a>(
         }
         written
     };
-    let recipients = write(recipients, true).await;
+    let is_deferred = listing == Listing::AfterClosing;
+    let mut recipients = write(recipients, is_deferred).await;
     let closing = recipients.iter();
     let closing = closing.filter_map(|one| Some((one.key, one.configuration_to_close.clone()?)));
     let warnings = connections::close(hosts, closing.collect()).await;
-    let stored = write(recipients, false).await.into_iter().map(|one| one.key).collect();
+    if is_deferred {
+        recipients = write(recipients, false).await;
+    }
+    let stored = recipients.into_iter().map(|one| one.key).collect();
     Installed { stored, failures, warnings }
 }

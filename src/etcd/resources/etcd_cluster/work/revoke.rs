@@ -7,9 +7,7 @@ use runtime::{diagnostics::sentence, executor::Ensure};
 use super::{ClusterWork, lock_ignoring_poison};
 use crate::{
     backup::access,
-    pki::revocation::{
-        Recipient, {self},
-    },
+    pki::revocation::{self, Listing, Recipient},
 };
 
 impl ClusterWork<'_> {
@@ -20,8 +18,14 @@ impl ClusterWork<'_> {
         let recipient =
             |key| Recipient { key, configuration_to_close: Some(desired.configuration_path(key)) };
         let recipients = nodes.iter().map(recipient).collect();
-        let installed =
-            revocation::install(hosts, (&desired.name, &desired.id), &serials, recipients).await;
+        let installed = revocation::install(
+            hosts,
+            (&desired.name, &desired.id),
+            &serials,
+            recipients,
+            Listing::AfterClosing,
+        )
+        .await;
         let mut warnings = installed.warnings;
         warnings.extend(access::save(hosts, installed.stored, &desired.name, &desired.id).await);
         for (key, error) in installed.failures {
