@@ -8,12 +8,9 @@ const CLUSTER: &str = "etcd_cluster.demo";
 
 /// What remains after a reinstallation that keeps the data disk: files with an unassigned UID.
 const REINSTALL: &str = "
-systemctl disable --now etcd-demo-3 step-renew-demo-peer.timer step-renew-demo-server.timer \
-                         step-renew-demo-client.timer
-rm /etc/tmpfiles.d/00-etcd-demo.conf
-rm -rf /etc/systemd/system/etcd-demo-3.service /etc/systemd/system/step-renew-demo-* /etc/etcd \
-                         /etc/etcd-node /opt/etcd /opt/step /opt/bin /opt/etcd-node \
-                         /var/lib/etcd-node
+systemctl stop 'etcd-demo-3*' '*-etcd-demo.timer' 'step-renew-demo-*'
+find /etc/systemd/system /etc/tmpfiles.d -name '*-demo*' -delete
+rm -rf /etc/etcd /etc/etcd-node /opt/etcd /opt/step /opt/bin /opt/etcd-node /var/lib/etcd-node
 systemctl daemon-reload
 userdel etcd-demo
 chown 4242:4242 /var/lib/etcd

@@ -12,12 +12,10 @@ const COPY: &str = "mkdir -p /root/kept; cp -a /etc/step-ca /etc/etcd-node /root
 
 /// The first host as after a reinstallation, with a new machine ID.
 const REINSTALL: &str = "
-systemctl disable --now step-ca etcd-demo-1 step-renew-demo-peer.timer \
-                         step-renew-demo-server.timer step-renew-demo-client.timer
-rm -rf /etc/systemd/system/step-ca.service /etc/systemd/system/etcd-demo-1.service \
-                         /etc/systemd/system/step-renew-demo-* /etc/step-ca /etc/etcd \
-                         /etc/etcd-node /opt/etcd /opt/step /opt/step-ca /opt/bin /opt/etcd-node \
-                         /var/lib/etcd /var/lib/etcd-node /etc/tmpfiles.d/00-etcd-demo.conf
+systemctl stop step-ca 'etcd-demo-1*' '*-etcd-demo.timer' 'step-renew-demo-*'
+find /etc/systemd/system /etc/tmpfiles.d '(' -name '*-demo*' -o -name 'step-ca*' ')' -delete
+rm -rf /etc/step-ca /etc/etcd /etc/etcd-node /opt/etcd /opt/step /opt/step-ca /opt/bin \
+       /opt/etcd-node /var/lib/etcd /var/lib/etcd-node
 systemctl daemon-reload
 userdel etcd-demo
 userdel step-ca
