@@ -11,7 +11,10 @@ use crate::{
     etcd_cluster::{
         names,
         spec::{restore::DiskSource, trust::Trust},
-        state::{cluster::ClusterState, hosts::unmanaged::nodes_with_orphaned_data},
+        state::{
+            cluster::ClusterState, hosts::unmanaged::nodes_with_orphaned_data,
+            network::peer_urls::has_lost_client_address,
+        },
     },
     lifecycle::{leave, on_hosts::OnHosts as _},
     name::{Name, NodeKey},
@@ -102,6 +105,13 @@ pub(super) fn restart(state: &ClusterState<'_>, members: &[&NodeKey]) -> Vec<Ins
         state.desired.nodes.len()
     ))];
     all.extend(nodes_with_orphaned_data(state).into_iter().flat_map(|key| discard(state, key)));
+    all.extend(state.nodes().filter(|key| has_lost_client_address(state, key)).map(|key| {
+        Step(format!(
+            "Give the host of {} its address for clients again, or change or remove the node's \
+             `client_address`. Its member cannot start without that.",
+            state.desired.label(key)
+        ))
+    }));
     all.push(Apply);
     all.push(Step(format!(
         "If a member does not start because its data is damaged, stop its unit, move the contents \

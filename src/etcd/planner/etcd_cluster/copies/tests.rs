@@ -14,12 +14,12 @@ use crate::{
         },
         preflight::{View, check},
         spec::{DiskSource, Restore, Restored, trust::Trust},
-        state::lineage::recovering,
+        state::{lineage::recovering, network::reachability::blocked_ports},
     },
     fixture::bare,
     lifecycle::{check::CheckStage, on_hosts::OnHosts as _},
     observation::{
-        facts::{CopiesFact, FileFact, FileKind},
+        facts::{CopiesFact, Dial, FileFact, FileKind},
         observed::Observed,
     },
 };
@@ -492,4 +492,22 @@ fn under_take_over_the_lost_nodes_leave_until_the_takeover_has_ended() {
     assert!(advice.contains("remove `take_over`") && !advice.contains("new hosts in"), "{advice}");
     let advice = advice_for(&adopted, &survivor(true, bucket(1, Some(90))), &[]);
     assert!(advice.contains("Remove `take_over`") && advice.contains("new hosts in"), "{advice}");
+}
+
+#[test]
+fn a_lost_client_address_is_corrected_before_the_apply_and_blames_no_firewall() {
+    let cluster = desired(3).with(|next| {
+        let node = next.nodes.get_mut(&key("2")).expect("a node");
+        node.client_address = Some([10, 88, 0, 2].into());
+        node.client_advertise = Some("10.88.0.2".to_owned());
+    });
+    let mut facts = observed(&cluster);
+    host_mut(&mut facts, "2").addresses = vec!["10.0.1.12".to_owned()];
+    let no_route = Dial::Unreachable("Network is unreachable".to_owned());
+    host_mut(&mut facts, "1").dials.to_mut().insert("10.88.0.2:2379".to_owned(), no_route);
+    stop(&mut facts, "2");
+    without_quorum(&mut facts);
+    let advice = advice_for(&cluster, &facts, &[]);
+    assert!(advice.contains("1. Give the host of node 2 (10.0.1.12) its address"), "{advice}");
+    assert_eq!(blocked_ports(&ClusterState::new(&cluster, &facts)), [""; 0]);
 }

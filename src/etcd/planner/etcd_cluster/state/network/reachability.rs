@@ -8,7 +8,10 @@ use planning::text::sentence;
 use crate::{
     config::{address::host_port, node::Node},
     etcd_cluster::{
-        blocker::Blocker, change::Desired, spec::config::Config, state::cluster::ClusterState,
+        blocker::Blocker,
+        change::Desired,
+        spec::config::Config,
+        state::{cluster::ClusterState, network::peer_urls::has_lost_client_address},
     },
     host::firewall,
     name::NodeKey,
@@ -133,7 +136,11 @@ fn describe(state: &ClusterState<'_>, nodes: &[&NodeKey], port: Port) -> Vec<Str
 type BlockedConnections<'a> = BTreeMap<&'a NodeKey, (String, Vec<(&'a NodeKey, &'a str)>)>;
 
 fn blocked_connections<'a>(state: &'a ClusterState<'_>, kind: Port) -> BlockedConnections<'a> {
-    let observed_nodes = || state.desired.nodes.iter().filter(|(key, _)| state.host(key).is_some());
+    // No firewall is at fault if a host has lost its address in the clients' network.
+    let is_connected = |key| kind == Port::Peer || !has_lost_client_address(state, key);
+    let observed_nodes = || {
+        state.desired.nodes.iter().filter(|(key, _)| state.host(key).is_some() && is_connected(key))
+    };
     let mut blocked_connections = BlockedConnections::new();
     for (key, node) in observed_nodes() {
         let port = kind.advertised(state.desired, node);
