@@ -20,7 +20,7 @@ pub(super) const CHECKS: [Check<View>; 22] = [
     row(CREATIONS, new_hosts),
     row(&[CheckStage::PlanCreation, CheckStage::PlanChange], origin_checks::check_names),
     row(&[CheckStage::PlanCreation, CheckStage::PlanChange], zones),
-    row(&[CheckStage::PlanCreation, CheckStage::Read], client_addresses),
+    row(&[CheckStage::PlanCreation, CheckStage::PlanChange], client_addresses),
     row(CREATIONS, origin_checks::check_creation),
     row(&[CheckStage::PlanChange], origin_checks::check_change),
     row(CREATIONS, takeover::check_creation),
@@ -67,7 +67,7 @@ fn client_addresses(view: &View, diagnostics: &mut Diagnostics) {
                     "Clients cannot renew their certificates at this node's client_address.",
                 )
                 .hint(format!(
-                    "Use one of {}. Behind NAT, set client_advertise instead.",
+                    "Use an address that it has: {}. Behind NAT, set client_advertise instead.",
                     host.addresses.join(", ")
                 ));
         }

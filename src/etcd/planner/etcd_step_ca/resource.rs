@@ -194,7 +194,18 @@ impl OnHosts for Desired {
     }
 
     fn is_same(&self, now: &Observed, before: &Observed) -> bool {
-        volatile_facts::is_same(&without_consumers(self, now), &without_consumers(self, before))
+        // The plan warns about these, from the stored facts.
+        let lacks_client_address = |observed: &Observed| -> Vec<Option<bool>> {
+            let nodes = self.nodes.iter();
+            nodes
+                .map(|(key, node)| Some(observed.host(key)?.lacks_address(node.client_address?)))
+                .collect()
+        };
+        lacks_client_address(now) == lacks_client_address(before)
+            && volatile_facts::is_same(
+                &without_consumers(self, now),
+                &without_consumers(self, before),
+            )
             && plan(self, now) == plan(self, before)
             && self.drift(now) == self.drift(before)
     }
@@ -306,6 +317,19 @@ mod tests {
         }));
         assert!(!with(&stop));
         assert!(!desired.is_same(&lost(), &before));
+    }
+
+    #[test]
+    fn a_refresh_stores_that_a_host_has_lost_its_client_address() {
+        let mut desired = read(&config());
+        for node in desired.nodes.values_mut() {
+            node.client_address = Some([10, 88, 0, 1].into());
+        }
+        let with = |address: &str| {
+            observation_of(HostFacts { addresses: vec![address.to_owned()], ..host(&desired) })
+        };
+        assert!(!desired.is_same(&with("10.0.1.10"), &with("10.88.0.1")));
+        assert!(desired.is_same(&with("10.0.1.10"), &with("10.0.1.11")));
     }
 
     #[test]
