@@ -65,6 +65,7 @@ resource "etcd_backup_schedule" "k8s" {
     bucket            = var.bucket.name
     region            = var.bucket.region
     endpoint          = var.bucket.endpoint
+    ca_certificate    = var.bucket.ca_certificate
     access_key_id     = var.access_key_ids.write
     secret_access_key = var.secrets.write
   }
@@ -101,6 +102,7 @@ resource "etcd_backup_schedule" "ca" {
     bucket            = var.bucket.name
     region            = var.bucket.region
     endpoint          = var.bucket.endpoint
+    ca_certificate    = var.bucket.ca_certificate
     access_key_id     = var.access_key_ids.ca
     secret_access_key = var.secrets.ca
   }

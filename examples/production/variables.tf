@@ -16,7 +16,7 @@ variable "client_hosts" {
 
 variable "bucket" {
   description = "A versioned bucket outside the hosts' failure domain."
-  type        = object({ name = string, region = string, endpoint = optional(string) })
+  type        = object({ name = string, region = string, endpoint = optional(string), ca_certificate = optional(string) })
 }
 
 variable "recipients" {
