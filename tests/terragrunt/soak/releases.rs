@@ -118,7 +118,8 @@ fn the_current_tree_changes_no_network_vm_or_machine_configuration_of_0_5_0() ->
     for resource in before["root_module"]["resources"].as_array_mut().ok_or("resources")? {
         if let Some(agent) = resource.pointer_mut("/values/agent/0") {
             agent["timeout"] = json!("5s");
-            agent["wait_for_ip"] = json!([{ "disabled": true, "ipv4": null, "ipv6": null }]);
+            agent["wait_for_ip"] = json!([{ "disabled": true, "ipv4": false, "ipv6": false }]);
+            resource["sensitive_values"]["agent"][0]["wait_for_ip"] = json!([{}]);
         }
     }
     tree.all("common", &["apply", "-no-color"])?.expect_ok();
