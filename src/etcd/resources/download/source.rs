@@ -53,7 +53,11 @@ impl Source {
         };
         let Ok(url) = Url::parse(base) else { return false };
         let is_local = Endpoint::split(url.as_str()).is_none_or(Endpoint::is_local);
-        !is_local && url.username().is_empty() && url.password().or_else(|| url.query()).is_none()
+        let has_login = !url.username().is_empty() || url.password().is_some();
+        // Some repositories take a token in the path, which differs from a name only by its
+        // characters.
+        let is_named = url.path().chars().all(|c| c.is_ascii_lowercase() || "/-_.".contains(c));
+        !is_local && !has_login && url.query().is_none() && is_named
     }
 
     pub(super) fn url(&self, release: &Release) -> String {

@@ -260,7 +260,10 @@ fn by_default_hosts_learn_only_of_a_remote_source_without_credentials() {
         Downloads::new(source, None).with_delivery(delivery).fallback_url(&release()).is_some()
     };
     assert!(is_offered(Source::Upstream, Delivery::default()));
-    assert!(is_offered(Source::parse("http://10.0.1.2:8080/a"), Delivery::default()));
+    assert!(is_offered(
+        Source::parse("http://10.0.1.2:8080/artifactory/generic-local"),
+        Delivery::default()
+    ));
     assert!(!is_offered(Source::Upstream, Delivery::Upload));
     for mirror in [
         "/srv/mirror",
@@ -268,6 +271,8 @@ fn by_default_hosts_learn_only_of_a_remote_source_without_credentials() {
         "https://token@mirror.example",
         "https://:token@mirror.example",
         "https://mirror.example/?token=a",
+        "https://mirror.example/qXmTzRkPwLbNvCyH/etcd",
+        "https://mirror.example/t/5f0c1d7e-3b9a-4e62-a8d4-91c07be2f6a3",
         "http://127.0.0.2:8080",
         "http://[::1]:8080",
         "http://0.0.0.0:8080",
