@@ -21,8 +21,7 @@ use crate::{
 /// Tells the CA that a host still needs `/renew`. The update may never reach that host, and the CA
 /// disables the endpoint as soon as its clusters do without it.
 pub(super) async fn keep_renew_endpoint(target: &Target<Desired>, known: &Observed) -> Diagnostics {
-    let recorded = target.desired.nodes.keys().filter(|key| known.hosts.contains_key(key));
-    if target.desired.has_timers && known.needs_renew_endpoint(recorded) {
+    if needed_renew_endpoint(&target.desired, known) {
         report(target, true).await
     } else {
         Diagnostics::new()
@@ -44,7 +43,7 @@ pub(super) async fn after_update(
     let is_needed = needs_renew_endpoint(desired, observed);
     if is_needed
         || needs_renew_endpoint(desired, &before)
-        || needs_renew_endpoint(desired, &known)
+        || needed_renew_endpoint(desired, &known)
         || prior.renew_trigger != planned.renew_trigger
     {
         diagnostics.extend(report(target, is_needed).await);
@@ -104,6 +103,12 @@ pub(super) async fn remove(
 
 fn needs_renew_endpoint(desired: &Desired, observed: &Observed) -> bool {
     desired.has_timers && observed.needs_renew_endpoint(desired.nodes.keys())
+}
+
+/// The same for what the state has stored, to which a node that is being added is unknown.
+fn needed_renew_endpoint(desired: &Desired, known: &Observed) -> bool {
+    let recorded = desired.nodes.keys().filter(|key| known.hosts.contains_key(key));
+    desired.has_timers && known.needs_renew_endpoint(recorded)
 }
 
 async fn report(target: &Target<Desired>, is_needed: bool) -> Diagnostics {

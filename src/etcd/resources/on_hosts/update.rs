@@ -41,9 +41,21 @@ use crate::{
 
 pub(super) async fn update<K: ResourceType>(
     setup: &Setup,
-    mut change: Change<K::Config>,
+    change: Change<K::Config>,
 ) -> Outcome<K::Config> {
     let mut collected = Diagnostics::new();
+    let mut outcome = update_in_parts::<K>(setup, change, &mut collected).await;
+    collected.extend(std::mem::take(&mut outcome.diagnostics));
+    outcome.diagnostics = collected;
+    outcome
+}
+
+/// Adds to `collected` the diagnostics that precede those of the outcome.
+async fn update_in_parts<K: ResourceType>(
+    setup: &Setup,
+    mut change: Change<K::Config>,
+    collected: &mut Diagnostics,
+) -> Outcome<K::Config> {
     let for_apply = Planned::load(&change.private);
     let mut unidentified = Vec::new();
     if let Ok(context) = ready(setup)
@@ -84,17 +96,11 @@ pub(super) async fn update<K: ResourceType>(
                 change.private = known.store_planned(&for_apply);
                 change.prior = outcome.state.unwrap_or_default();
             }
-            Err(diagnostics) => {
-                collected.extend(diagnostics);
-                return updated(change, Err(collected));
-            }
+            Err(diagnostics) => return updated(change, Err(diagnostics)),
         }
     }
     let result = try_update::<K>(setup, &change, &unidentified).await;
-    let mut outcome = updated(change, result);
-    collected.extend(std::mem::take(&mut outcome.diagnostics));
-    outcome.diagnostics = collected;
-    outcome
+    updated(change, result)
 }
 
 /// The planned state of each update that the planner puts before the configured one.
