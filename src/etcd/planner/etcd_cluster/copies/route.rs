@@ -170,11 +170,9 @@ fn force_new_cluster(
     let mut all: Vec<Instruction> = others.flat_map(|key| discard(state, key)).collect();
     let lost = unreachable(state);
     if leaves_lost_nodes_out(state) {
-        let keys: Vec<&str> = lost.iter().map(|key| key.as_str()).collect();
         all.push(Step(format!(
-            "Remove nodes {} from `nodes`, because no member can be added while `take_over` is \
-             set.",
-            keys.join(", ")
+            "Remove {} from `nodes`, because no member can be added while `take_over` is set.",
+            nodes(&lost)
         )));
     } else {
         all.extend(new_hosts(&lost));
@@ -281,16 +279,21 @@ pub(super) fn unreachable<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
 }
 
 fn new_hosts(lost: &[&NodeKey]) -> Option<Instruction> {
-    let keys: Vec<&str> = lost.iter().map(|key| key.as_str()).collect();
-    let subject = match keys[..] {
+    let subject = match lost {
         [] => return None,
-        [key] => format!("node {key} a new host"),
-        _ => format!("nodes {} new hosts", keys.join(", ")),
+        [_] => format!("{} a new host", nodes(lost)),
+        _ => format!("{} new hosts", nodes(lost)),
     };
     Some(Step(format!(
         "Give {subject} in `nodes`, and record the host keys. Set `forget_unreachable = true` on \
          each client certificate whose host is lost."
     )))
+}
+
+/// `node 1` or `nodes 1, 2`.
+fn nodes(keys: &[&NodeKey]) -> String {
+    let keys: Vec<&str> = keys.iter().map(|key| key.as_str()).collect();
+    format!("{} {}", if keys.len() == 1 { "node" } else { "nodes" }, keys.join(", "))
 }
 
 fn list(keys: &[&NodeKey]) -> String {
