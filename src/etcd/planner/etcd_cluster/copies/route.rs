@@ -13,7 +13,7 @@ use crate::{
         spec::{restore::DiskSource, trust::Trust},
         state::{
             cluster::ClusterState, hosts::unmanaged::nodes_with_orphaned_data,
-            network::peer_urls::has_lost_client_address,
+            network::reachability::has_lost_client_address,
         },
     },
     lifecycle::{leave, on_hosts::OnHosts as _},

@@ -17,7 +17,10 @@ use crate::{
         render::{files::has_fingerprint, running::has_ownership_mismatch},
         state::{
             cluster::ClusterState,
-            network::peer_urls::{has_lost_client_address, is_renamed, must_start_at_old_address},
+            network::{
+                peer_urls::{is_renamed, must_start_at_old_address},
+                reachability::has_lost_client_address,
+            },
             safety::may_disrupt,
         },
         step::Step,

@@ -37,16 +37,6 @@ pub(crate) fn has_lost_address(state: &ClusterState<'_>, key: &NodeKey) -> bool 
     both.is_some_and(|(host, former)| host.lacks_address(former.listener.ip()))
 }
 
-/// Whether a member's file has it listen at a separate address for clients that its host does not
-/// have. It then exits at every start.
-pub(crate) fn has_lost_client_address(state: &ClusterState<'_>, key: &NodeKey) -> bool {
-    let has_own = |url: &Endpoint<'_>| url.host != state.desired.nodes[key].address.to_string();
-    let urls = state.written(key, "listen-client-urls").unwrap_or_default().split(',');
-    let listeners = urls.filter_map(Endpoint::split).filter(|url| !url.is_local() && has_own(url));
-    let mut addresses = listeners.filter_map(Endpoint::socket);
-    state.host(key).is_some_and(|host| addresses.any(|socket| host.lacks_address(socket.ip())))
-}
-
 /// Whether a member must start at its previous address: its peers expect it there, and the member
 /// list cannot change without quorum.
 pub(crate) fn must_start_at_old_address(state: &ClusterState<'_>, key: &NodeKey) -> bool {

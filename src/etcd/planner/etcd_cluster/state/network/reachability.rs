@@ -2,16 +2,14 @@
 
 use std::{collections::BTreeMap, net::IpAddr};
 
+use formats::endpoint::Endpoint;
 use model::Diagnostics;
 use planning::text::sentence;
 
 use crate::{
     config::{address::host_port, node::Node},
     etcd_cluster::{
-        blocker::Blocker,
-        change::Desired,
-        spec::config::Config,
-        state::{cluster::ClusterState, network::peer_urls::has_lost_client_address},
+        blocker::Blocker, change::Desired, spec::config::Config, state::cluster::ClusterState,
     },
     host::firewall,
     name::NodeKey,
@@ -138,14 +136,14 @@ type BlockedConnections<'a> = BTreeMap<&'a NodeKey, (String, Vec<(&'a NodeKey, &
 fn blocked_connections<'a>(state: &'a ClusterState<'_>, kind: Port) -> BlockedConnections<'a> {
     // No firewall is at fault if a host has lost its address in the clients' network.
     let is_connected = |key| kind == Port::Peer || !has_lost_client_address(state, key);
-    let observed_nodes = || {
-        state.desired.nodes.iter().filter(|(key, _)| state.host(key).is_some() && is_connected(key))
-    };
+    let nodes = state.desired.nodes.iter();
+    let observed: Vec<_> =
+        nodes.filter(|(key, _)| state.host(key).is_some() && is_connected(key)).collect();
     let mut blocked_connections = BlockedConnections::new();
-    for (key, node) in observed_nodes() {
+    for &(key, node) in &observed {
         let port = kind.advertised(state.desired, node);
-        let callers = observed_nodes().filter(|(caller, _)| *caller != key);
-        let callers = callers.filter_map(|(caller, _)| {
+        let callers = observed.iter().filter(|(caller, _)| *caller != key);
+        let callers = callers.filter_map(|&(caller, _)| {
             if is_rejected(state, caller, key, kind) {
                 return Some((caller, REJECTED));
             }
@@ -158,6 +156,16 @@ fn blocked_connections<'a>(state: &'a ClusterState<'_>, kind: Port) -> BlockedCo
         }
     }
     blocked_connections
+}
+
+/// Whether a member's file has it listen at a separate address for clients that its host does not
+/// have. It then exits at every start.
+pub(crate) fn has_lost_client_address(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+    let has_own = |url: &Endpoint<'_>| url.host != state.desired.nodes[key].address.to_string();
+    let urls = state.written(key, "listen-client-urls").unwrap_or_default().split(',');
+    let listeners = urls.filter_map(Endpoint::split).filter(|url| !url.is_local() && has_own(url));
+    let mut addresses = listeners.filter_map(Endpoint::socket);
+    state.host(key).is_some_and(|host| addresses.any(|socket| host.lacks_address(socket.ip())))
 }
 
 /// The hint for blocked peer connections, with the command for the firewall of each host that
