@@ -142,12 +142,14 @@ list_files() {
 }
 
 list_units() {
-  local patterns=('etcd*' 'step-ca*' 'step-renew-*')
+  local patterns=('etcd*' 'step-ca*' 'step-renew-*' 'compact-etcd-*' 'restore-crl-*' 'peer-proxy-*')
   # With patterns, `list-unit-files` fails if none matches.
   {
     systemctl list-unit-files --no-legend --full &&
       systemctl list-units --all --no-legend --full --plain "${patterns[@]}"
-  } | awk '$1 ~ /^(etcd|step-ca|step-renew-)/ && !seen[$1]++ { print "unit: " $1 }'
+  } | awk '$1 ~ /^(etcd|step-ca|step-renew-|compact-etcd-|restore-crl-|peer-proxy-)/ && !seen[$1]++ {
+    print "unit: " $1
+  }'
 }
 
 list_processes() {
