@@ -154,8 +154,8 @@ pub(crate) fn list<'a>(
     Ok(tests)
 }
 
-/// Runs tests of one binary in one process, without retries. If it times out, the tests without a
-/// result have failed.
+/// Runs tests of one binary in one process, without retries. If none ends within the timeout, the
+/// tests without a result have failed.
 pub(crate) fn run_together(
     tests: &[Test<'_>],
     selection: &Selection,
@@ -173,7 +173,11 @@ pub(crate) fn run_together(
     command.args(tests.iter().map(|test| &test.path)).env("RUSTC_BOOTSTRAP", "1");
     let argv = program.binary.display().to_string();
     let started = Instant::now();
-    let count = |text: &str| tally.show(output::results(&program.suite, text).len());
+    let count = |text: &str| {
+        let ended = output::results(&program.suite, text).len();
+        tally.show(ended);
+        ended
+    };
     let Captured { status, text, processor_time } =
         output::capture(prepare(command), Output::Watched(&count), timeout)
             .map_err(|source| Error::Run { argv: argv.clone(), source })?;

@@ -38,8 +38,9 @@ pub(super) enum Output<'a> {
     /// To this process's standard error.
     Shown,
     Saved,
-    /// Saved, and passed to this function from its start, once a second.
-    Watched(&'a dyn Fn(&str)),
+    /// Saved, and passed to this function from its start, once a second. The function returns how
+    /// many tests have ended, and the timeout starts again with each.
+    Watched(&'a dyn Fn(&str) -> usize),
 }
 
 /// Runs a command. After `timeout`, it is killed with its descendants.
@@ -57,15 +58,19 @@ pub(super) fn capture(
         command.stdout(file.as_file().try_clone()?).stderr(file.as_file().try_clone()?);
     }
     let mut child = command.spawn()?;
-    let started = Instant::now();
+    let mut started = Instant::now();
     let mut watched = started;
+    let mut ended = 0;
     while !has_exited(&child)? && started.elapsed() < timeout {
         thread::sleep(POLL_INTERVAL);
         if let Output::Watched(watch) = output
             && watched.elapsed() > WATCH_INTERVAL
         {
-            watch(&read()?);
             watched = Instant::now();
+            let count = watch(&read()?);
+            if count > ended {
+                (ended, started) = (count, watched);
+            }
         }
     }
     let processor_time = process::processor_time(child.id()).unwrap_or_default();
@@ -168,6 +173,18 @@ mod tests {
         });
         let mut test = runner.join().expect("no panic").expect("it starts");
         assert_eq!(test.wait().expect("it ends").signal(), Some(9));
+    }
+
+    #[test]
+    fn the_timeout_starts_again_when_a_test_ends() {
+        let run = |script: &str| {
+            let mut suite = Command::new("sh");
+            suite.args(["-c", script]);
+            let ended = |text: &str| text.lines().count();
+            capture(suite, Output::Watched(&ended), Duration::from_secs(5)).expect("it starts")
+        };
+        assert!(run("for test in 1 2 3 4 5 6; do echo; sleep 1; done").status.is_some());
+        assert!(run("echo; exec sleep 60").status.is_none());
     }
 
     #[test]
