@@ -392,3 +392,18 @@ async fn json<T: serde::de::DeserializeOwned>(url: &str, response: Response) -> 
     }
     serde_json::from_slice(&text).map_err(|error| invalid(&error))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_status_that_may_change_is_retried() {
+        let is_retried = |code| {
+            let status = StatusCode::from_u16(code).expect("a status");
+            Error::Status { url: String::new(), status, message: String::new() }.is_transient()
+        };
+        assert_eq!([408, 429, 500, 503].map(is_retried), [true; 4]);
+        assert_eq!([400, 401, 404, 501].map(is_retried), [false; 4]);
+    }
+}

@@ -247,6 +247,14 @@ mod tests {
     }
 
     #[test]
+    fn no_set_of_secrets_expires() {
+        let mut files = Vec::from(backup(OURS, 1));
+        let set = |age_days| crate::backup::secrets_path(NOW - age_days * DAY_S, b"secrets");
+        files.extend([400, 300].map(|age_days| file(set(age_days), age_days)));
+        assert_eq!(expired(&files, OURS, NOW, &keep(1, 1)), Vec::<String>::new());
+    }
+
+    #[test]
     fn the_oldest_backups_make_room_if_that_is_enough() {
         let name = |taken_s, schedule: &str| BackupName {
             taken_s,
