@@ -122,20 +122,37 @@ mod soak {
         Ok(())
     }
 
+    /// The VMs of a release, in a tree that has today's modules, and optionally its shared files.
+    fn upgraded(release: &str, is_whole_tree: bool) -> Result<Vms, Box<dyn Error>> {
+        let vms = Vms::create(Tree::of_release(release)?, ON)?;
+        let current = Tree::new()?;
+        replace(&vms.tree.module(""), &current.module(""))?;
+        for directory in ["common", "artifacts"].into_iter().filter(|_| is_whole_tree) {
+            replace(&vms.tree.live(directory), &current.live(directory))?;
+        }
+        vms.tree.terragrunt(COMPUTE, &["init", "-upgrade"])?.expect_ok();
+        Ok(vms)
+    }
+
     #[test]
     fn the_vms_of_0_5_0_do_not_change_and_their_firewall_turns_off() -> Outcome {
         for is_whole_tree in [false, true] {
-            let vms = Vms::create(Tree::of_release("0.5.0")?, ON)?;
-            let (before, current) = (vms.proxmox.vms(), Tree::new()?);
-            replace(&vms.tree.module(""), &current.module(""))?;
-            for directory in ["common", "artifacts"].into_iter().filter(|_| is_whole_tree) {
-                replace(&vms.tree.live(directory), &current.live(directory))?;
-            }
-            vms.tree.terragrunt(COMPUTE, &["init"])?.expect_ok();
-            vms.tree.terragrunt(COMPUTE, if is_whole_tree { PLAN } else { APPLY })?.expect_ok();
+            let vms = upgraded("0.5.0", is_whole_tree)?;
+            let before = vms.proxmox.vms();
+            // This records the shorter wait for the guest agent, which only the state has.
+            vms.tree.terragrunt(COMPUTE, APPLY)?.expect_ok();
             assert_eq!(vms.proxmox.vms(), before);
+            vms.tree.terragrunt(COMPUTE, PLAN)?.expect_ok();
             vms.change(ON, OFF)?.expect_ok();
             vms.expect_filtering(false);
+        }
+        Ok(())
+    }
+
+    #[test]
+    fn the_vms_of_0_7_0_plan_no_change() -> Outcome {
+        for is_whole_tree in [false, true] {
+            upgraded("0.7.0", is_whole_tree)?.tree.terragrunt(COMPUTE, PLAN)?.expect_ok();
         }
         Ok(())
     }
