@@ -119,7 +119,7 @@ fn validate(cli: Cli, configurations: Vec<(String, String)>) -> Outcome {
     Ok(())
 }
 
-/// A CA and a cluster, tested without hosts.
+/// A CA, a cluster and its backups, tested without hosts.
 const MOCKED: [(&str, &str); 2] = [
     (
         "main.tf",
@@ -138,6 +138,12 @@ resource "etcd_cluster" "k8s" {
   name   = "k8s"
   issuer = etcd_step_ca.main.issuer
   nodes  = { "1" = { host = "10.0.1.10" } }
+}
+resource "etcd_backup_schedule" "k8s" {
+  name       = "k8s"
+  cluster    = etcd_cluster.k8s.cluster
+  directory  = "/var/backups/etcd"
+  recipients = ["age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"]
 }
 "#,
     ),

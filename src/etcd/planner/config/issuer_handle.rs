@@ -1,7 +1,9 @@
 //! The `issuer` object, which tells a cluster how to get certificates from a CA. It names hosts and
 //! SSH profiles. It never contains credentials or says which node is active.
 
-use model::{Attr, AttributeName, List, Model};
+use std::collections::BTreeMap;
+
+use model::{Attr, AttributeName, Diagnostics, List, Model, Type, Value, field::Data};
 
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct IssuerHandle {
@@ -51,5 +53,30 @@ impl IssuerHandle {
     pub fn is_mock(&self) -> bool {
         self.nodes.known().is_some_and(Vec::is_empty)
             && self.urls.known().is_some_and(Vec::is_empty)
+    }
+}
+
+/// The handle as the value of an optional attribute. Under `mock_provider`, OpenTofu fails the plan
+/// if such an attribute is unset and its type has an optional member. The CLIs drop the member that
+/// this type lacks.
+#[derive(Clone, Debug, PartialEq)]
+pub struct WithoutFlag(pub IssuerHandle);
+
+impl Data for WithoutFlag {
+    fn ty() -> Type {
+        let mut handle = IssuerHandle::block();
+        handle.attributes.retain(|one| one.name != IssuerHandle::STABLE_SERIAL_NUMBERS.as_str());
+        handle.object()
+    }
+
+    fn decode(value: &Value, diagnostics: &mut Diagnostics) -> Option<Self> {
+        IssuerHandle::decode(value, diagnostics).map(Self)
+    }
+
+    fn encode(&self) -> Value {
+        let mut attributes = BTreeMap::new();
+        self.0.write(&mut attributes);
+        attributes.remove(IssuerHandle::STABLE_SERIAL_NUMBERS.as_str());
+        Value::Map(attributes)
     }
 }
