@@ -1,4 +1,4 @@
-//! The procedures of three guides, with the commands that their pages and the hints print.
+//! The procedures of four guides, with the commands that their pages and the hints print.
 
 mod certificates;
 mod copies;

@@ -20,7 +20,7 @@ use crate::backups::{Age, TAKE, filled, found, guide};
 
 const GUIDE: &str = "docs/guides/upgrade-provider.md";
 
-/// The data-safety repair of 0.2.2. The guide lists every repair that a plan may show.
+/// The data-safety repair of 0.2.2. The changelog lists every repair that a plan may show.
 const TMPFILES: &str = "install the tmpfiles.d rule on ";
 
 /// The repair that every release before 0.6.0 needs.
@@ -43,7 +43,7 @@ const UPGRADE: [&str; 12] = [
 ];
 const RESTART_MEMBERS: &str = " one at a time (the leader last); the cluster keeps serving";
 
-/// The guide's "From a build before 0.1.0".
+/// The changelog's "Upgrade from a build before 0.1.0".
 const PRE_RELEASE: [&str; 2] = [TMPFILES, "write the systemd unit on "];
 
 /// A second CA and cluster, on the fourth host. `HOSTS` and `MORE` stand for the variables of a
@@ -336,7 +336,7 @@ impl<'a> Scene<'a> {
         };
         let before = files()?;
         let repairs = [case.repairs, &UPGRADE, &[TIMER_HELPER]].concat();
-        // The modules of v0 passed other values for three settings. The guide lists this update.
+        // The modules of v0 passed other values for three settings. The changelog lists this.
         self.apply_only(|change| {
             let stores_compression = change["after"]["compression"] == "none";
             // The CA's handle says that renewals keep their serial numbers.
@@ -367,7 +367,7 @@ impl<'a> Scene<'a> {
             let action = &change["actions"][0];
             assert!(
                 action == "no-op" || (action == "update" && is_expected(change)),
-                "{} has a change that the guide does not list: {shown}",
+                "{} has a change that the changelog does not list: {shown}",
                 resource["address"]
             );
         }
@@ -385,7 +385,7 @@ impl<'a> Scene<'a> {
 
     /// Upgrades etcd, restores both backups, and takes another one with the schedule.
     fn upgrade_etcd_and_restore(&self) -> Outcome {
-        // Since 0.4.0, the quickstart has the newest version. A downgrade could not read its
+        // The quickstart may have the newest version already. A downgrade could not read its
         // backups.
         let quickstart = fs::read_to_string(self.user.home().join("main.tf"))?;
         let is_newest = quickstart.contains("\"3.7.3\"");
