@@ -62,7 +62,7 @@ pub struct Config {
     /// Lifetime of a certificate whose request does not specify one. Default: `17520h` (two years).
     #[tf(optional)]
     pub default_lifetime: Attr<String>,
-    /// Maximum lifetime of the certificates that the CA issues. Default: `26280h` (three years).
+    /// Maximum lifetime of the certificates that the CA issues. Default: `26280h` (1,095 days).
     #[tf(optional)]
     pub max_lifetime: Attr<String>,
     /// PEM-encoded root certificate of the [company CA](../guides/own-ca.md) that is to certify

@@ -139,11 +139,23 @@ pub fn read_lifetime(text: Option<&str>, diagnostics: &mut Diagnostics) -> Optio
     let seconds = duration::milliseconds(text).map(|milliseconds| milliseconds / 1000);
     let allowed = seconds.filter(|seconds| (LIFETIMES.0..=LIFETIMES.1).contains(seconds));
     if allowed.is_none() {
-        diagnostics.error(
-            LIFETIME,
-            "Invalid lifetime",
-            format!("\"{text}\" is not a duration between \"1h\" and \"26280h\"."),
-        );
+        let mut detail = format!("\"{text}\" is not a duration between \"1h\" and \"26280h\".");
+        let converted = duration::go_syntax(text).filter(|converted| converted != text);
+        detail.extend(converted.map(|converted| format!(" It is \"{converted}\".")));
+        diagnostics.error(LIFETIME, "Invalid lifetime", detail);
     }
     u32::try_from(allowed?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refused_lifetime_is_shown_in_the_unit_of_the_limits() {
+        let mut diagnostics = Diagnostics::new();
+        assert_eq!(read_lifetime(Some("3y"), &mut diagnostics), None);
+        let detail = diagnostics.0[0].detail();
+        assert!(detail.ends_with("It is \"26298h\"."), "{detail}");
+    }
 }
