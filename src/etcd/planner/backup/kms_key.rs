@@ -18,6 +18,10 @@ const ROTATION_PERIOD_DAYS: std::ops::RangeInclusive<i64> = 90..=2560;
      without being able to decrypt them.\n\nCredentials come from {AWS_CREDENTIALS}. KMS and IAM \
      are eventually consistent, so the provider waits up to 2 minutes for a new key or principal \
      to become visible. For an endpoint with a private CA, set `AWS_CA_BUNDLE`.\n\n\
+     The caller needs the KMS actions `CreateKey`, `DescribeKey`, `EnableKey`, \
+     `ScheduleKeyDeletion`, `CancelKeyDeletion`, `GetKeyPolicy`, `PutKeyPolicy`, \
+     `GetKeyRotationStatus`, `EnableKeyRotation`, `CreateAlias`, `UpdateAlias`, `DeleteAlias`, \
+     `ListResourceTags`, `TagResource` and `UntagResource`.\n\n\
      **Warning:** Once the key is deleted, no backup that was encrypted with it can be restored."
 ))]
 pub struct BackupKeyConfig {

@@ -63,7 +63,8 @@ pub(super) enum Command {
         #[arg(long, value_name = "DIRECTORY")]
         directory: Option<PathBuf>,
     },
-    /// Download the release archives that hosts need, for an air-gapped network
+    /// Download the release archives that hosts need, for an air-gapped network. They come from
+    /// `ETCD_DOWNLOAD_MIRROR`, or else from GitHub
     Mirror(MirrorArguments),
     /// Print a shell completion script
     Completion {
