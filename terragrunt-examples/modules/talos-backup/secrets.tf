@@ -1,7 +1,7 @@
 # A snapshot restores nothing without the cluster's keys. They give full control of the cluster, so they have their own recipients.
 
 variable "secrets_recipients" {
-  description = "The age public keys to which the cluster's secrets are encrypted. If empty, the secrets are not stored, and every plan warns."
+  description = "The age public keys to which the cluster's secrets are encrypted. If empty, the secrets are not stored, and every plan warns. The units of the tree refuse that."
   type        = list(string)
   default     = []
   nullable    = false

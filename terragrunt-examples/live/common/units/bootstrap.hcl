@@ -17,7 +17,7 @@ locals {
   # Neither value is a safe default.
   lacks_choice = local.health_checks && local.contacts_nodes && lookup(local.cluster, "rolling_upgrades", null) == null
   choices = join(" ", [
-    "Nothing was run, because rolling_upgrades is not set in common/clusters.hcl or clusters/${local.unit}/cluster.hcl.",
+    "bootstrap was not run, because rolling_upgrades is not set in common/clusters.hcl or clusters/${local.unit}/cluster.hcl.",
     "With true, an apply upgrades and reboots the nodes, one at a time.",
     "With false, it never upgrades Talos, and changes Kubernetes and the configuration on all nodes at once.",
   ])
