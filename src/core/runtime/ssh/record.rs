@@ -72,6 +72,16 @@ impl Record {
         let all = std::iter::once(&self.default).chain(self.profiles.values());
         all.flat_map(|profile| profile.omitted.iter().copied())
     }
+
+    /// The same login for a machine that reaches the hosts directly.
+    #[must_use]
+    pub fn without_jump_hosts(&self) -> Self {
+        let mut record = self.clone();
+        for profile in std::iter::once(&mut record.default).chain(record.profiles.values_mut()) {
+            profile.jump_hosts.clear();
+        }
+        record
+    }
 }
 
 impl RecordedProfile {
@@ -209,6 +219,15 @@ mod tests {
         let bastion = target.profile.bastion.as_ref().expect("a bastion");
         assert_eq!((&*bastion.host, &*bastion.user), ("bastion.example", "jump"));
         assert!(has_key(&bastion.identities[..1], "lib.rs"));
+    }
+
+    #[test]
+    fn the_recorded_login_works_without_its_jump_hosts() {
+        let default = RecordedProfile::of(&behind_bastion());
+        let direct = Record { default, ..Record::default() }.without_jump_hosts();
+        let target = target(direct.default, Connection::default());
+        assert_eq!(target.user(), "ops");
+        assert!(target.profile.bastion.is_none());
     }
 
     #[test]

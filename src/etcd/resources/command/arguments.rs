@@ -508,6 +508,9 @@ pub(super) struct LoginArguments {
     /// ~/.ssh/config)
     #[arg(long, value_name = "FILE")]
     pub(super) ssh_config: Option<String>,
+    /// Skip the jump hosts of the last apply
+    #[arg(long)]
+    pub(super) no_jump_hosts: bool,
     /// The connection timeout for each host (default: 5, of which 4 for the TCP connection)
     #[arg(
         long,

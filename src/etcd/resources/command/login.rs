@@ -112,7 +112,8 @@ fn recorded_logins(scope: &Scope) -> Vec<(&ProviderLogin, &Record)> {
 }
 
 fn logins(arguments: &LoginArguments, record: Option<&Record>) -> Result<Logins, String> {
-    Logins::of_command(&options(arguments), connect_timeout(arguments), record)
+    let direct = record.filter(|_| arguments.no_jump_hosts).map(Record::without_jump_hosts);
+    Logins::of_command(&options(arguments), connect_timeout(arguments), direct.as_ref().or(record))
 }
 
 /// The settings of a command that has no state.
