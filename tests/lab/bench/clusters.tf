@@ -60,8 +60,9 @@ variable "bucket" {
 }
 
 variable "compression" {
-  type    = string
-  default = null
+  description = "The baselines do not compress, so the benchmarks do so only where they say it."
+  type        = string
+  default     = "none"
 }
 
 variable "restore" {
