@@ -35,6 +35,10 @@ impl OnHosts for Desired {
     const LEAVES_DEAD_HOSTS: bool = false;
     type Answers = ();
 
+    fn is_clean_up_optional(&self, forgets_unreachable: bool) -> bool {
+        forgets_unreachable && self.revokes()
+    }
+
     fn name(&self) -> &Name {
         &self.name
     }

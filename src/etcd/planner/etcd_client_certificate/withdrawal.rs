@@ -205,6 +205,14 @@ mod tests {
     }
 
     #[test]
+    fn a_dead_host_is_given_up_early_only_if_it_is_forgotten_and_revoked() {
+        let unrevoked = Desired { revoke_on_destroy: false.into(), ..desired() };
+        assert!(desired().is_clean_up_optional(true));
+        assert!(!desired().is_clean_up_optional(false));
+        assert!(!unrevoked.is_clean_up_optional(true));
+    }
+
+    #[test]
     fn an_old_name_ends_on_each_host_that_has_the_new_one() {
         let old = with_nodes(&["1", "2"]);
         let before = observe(&old, &[Some(own("1", 1)), Some(own("2", 1))], &Observed::default());

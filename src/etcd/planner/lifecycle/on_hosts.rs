@@ -50,6 +50,12 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     /// Additional observations that only this resource needs.
     type Answers: Clone + Debug + Default + Send + Sync + 'static;
 
+    /// Whether a leaving host that cannot be cleaned up neither fails the apply nor keeps its
+    /// access.
+    fn is_clean_up_optional(&self, _forgets_unreachable: bool) -> bool {
+        Self::LEAVES_DEAD_HOSTS
+    }
+
     /// Its name, which is unique on its hosts.
     fn name(&self) -> &Name;
 

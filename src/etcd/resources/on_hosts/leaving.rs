@@ -140,12 +140,12 @@ fn leaving_among<K: ResourceType>(
     }
     let is_leaving = |key: &str| leaving.iter().any(|leaving| leaving.as_str() == key);
     before.nodes.entries.retain(|key, _| is_leaving(key));
-    let Some(desired) = before.desired else { return Ok(None) };
-    let mut target = Target::new(context, &before.nodes, None, desired)?;
+    let Some(previous) = before.desired else { return Ok(None) };
+    let mut target = Target::new(context, &before.nodes, None, previous)?;
     target.hosts.set_patience(Patience::FullUnlessRecentlyFailed, |_| true);
     // No decision about quorum depends on a clean-up. A host that the refresh could not reach gets
     // one more brief attempt in each apply, and a slow host accepts that.
-    if K::Desired::LEAVES_DEAD_HOSTS {
+    if desired.is_clean_up_optional(change.planned.common().forget_unreachable.is_true()) {
         let known = Observed::stored(&change.private);
         target
             .hosts
