@@ -19,6 +19,13 @@ pub fn sentence(fragment: &str) -> String {
     text
 }
 
+/// `node 1` or `nodes 1, 2`.
+pub fn node_list<'a>(keys: impl IntoIterator<Item = &'a str>) -> String {
+    let keys: Vec<&str> = keys.into_iter().collect();
+    let noun = if keys.len() == 1 { "node" } else { "nodes" };
+    format!("{noun} {}", keys.join(", "))
+}
+
 /// What a cluster tolerates, such as `no further failure`.
 pub fn further_failures(count: usize) -> String {
     match count {

@@ -100,8 +100,7 @@ impl Zones {
                 .filter(|(_, own)| own.as_ref() == zone)
                 .map(|(key, _)| key.as_str())
                 .collect();
-            let noun = if keys.len() == 1 { "node" } else { "nodes" };
-            (!keys.is_empty()).then(|| format!("{noun} {}", keys.join(", ")))
+            (!keys.is_empty()).then(|| planning::text::node_list(keys))
         };
         let contents = critical
             .iter()

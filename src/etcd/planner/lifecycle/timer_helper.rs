@@ -96,9 +96,11 @@ pub(super) fn drift<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<Problem
 pub(crate) fn step<D: OnHosts>(desired: &D, observed: &Observed) -> Option<String> {
     let repairs = Repair::all(desired, observed);
     let keys: Vec<&str> = repairs.iter().map(|repair| repair.node.as_str()).collect();
-    let noun = if keys.len() == 1 { "node" } else { "nodes" };
     (!keys.is_empty()).then(|| {
-        format!("update etcd-node for the timers on {noun} {}; nothing restarts", keys.join(", "))
+        format!(
+            "update etcd-node for the timers on {}; nothing restarts",
+            planning::text::node_list(keys)
+        )
     })
 }
 

@@ -46,8 +46,8 @@ pub(super) fn describe(groups: &[Vec<&DataCopy>]) -> Vec<String> {
         let mut nodes: Vec<&str> =
             group.iter().filter_map(|copy| copy.node()).map(NodeKey::as_str).collect();
         nodes.sort_unstable();
-        let noun = if nodes.len() == 1 { "node" } else { "nodes" };
-        let mut line = format!("{noun} {}: revision {}", nodes.join(", "), group[0].revision);
+        let mut line =
+            format!("{}: revision {}", planning::text::node_list(nodes), group[0].revision);
         if let Some(at_ms) = group[0].database.as_ref().and_then(|database| database.modified_ms) {
             let _ = write!(line, ", last written at {}", rfc3339(at_ms));
         }

@@ -290,10 +290,8 @@ fn new_hosts(lost: &[&NodeKey]) -> Option<Instruction> {
     )))
 }
 
-/// `node 1` or `nodes 1, 2`.
 fn nodes(keys: &[&NodeKey]) -> String {
-    let keys: Vec<&str> = keys.iter().map(|key| key.as_str()).collect();
-    format!("{} {}", if keys.len() == 1 { "node" } else { "nodes" }, keys.join(", "))
+    planning::text::node_list(keys.iter().map(|key| key.as_str()))
 }
 
 fn list(keys: &[&NodeKey]) -> String {

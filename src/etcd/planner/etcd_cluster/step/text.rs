@@ -186,9 +186,7 @@ fn retirement(member: &str, members: usize, tolerance: usize) -> String {
 }
 
 pub(super) fn list(nodes: &[NodeKey]) -> String {
-    let names: Vec<&str> = nodes.iter().map(NodeKey::as_str).collect();
-    let noun = if names.len() == 1 { "node" } else { "nodes" };
-    format!("{noun} {}", names.join(", "))
+    planning::text::node_list(nodes.iter().map(NodeKey::as_str))
 }
 
 pub(super) fn restart(
