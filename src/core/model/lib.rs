@@ -18,6 +18,7 @@ mod known;
 mod line_endings;
 mod number;
 mod object;
+mod partial;
 mod path;
 mod schema;
 #[cfg(test)]
@@ -30,6 +31,7 @@ pub use diagnostic::{Diagnostic, Diagnostics, Severity};
 pub use model_derive::Model;
 pub use number::Number;
 pub use object::{Model, State};
+pub use partial::{Omit, Partial};
 pub use path::{AttributeName, Nesting, Path, Segment};
 pub use schema::{Attribute, Block, Mode, NestedBlock, Schema};
 pub use types::{InvalidType, Object, Type};

@@ -1,6 +1,9 @@
 //! What the derive macro generates.
 
-use crate::{Attr, Diagnostics, List, Map, Mode, Model, Number, Refinement, Type, Value};
+use crate::{
+    Attr, AttributeName, Diagnostics, List, Map, Mode, Model, Number, Omit, Partial, Refinement,
+    Type, Value, field::Data,
+};
 
 /// Manages a
 /// thing.
@@ -142,4 +145,22 @@ fn points_at_a_line_that_core_can_find() {
     assert_eq!(shown(Thing::BACKUP.member(Place::PORT)), "backup.port");
     assert_eq!(shown(Thing::PLACES.key("a").member(Place::PORT)), "places[\"a\"]");
     assert_eq!(shown(Thing::PORTS.index(1)), "ports[1]");
+}
+
+impl Omit for Place {
+    const OMITTED: AttributeName = Self::PORT;
+}
+
+#[test]
+fn a_partial_model_lacks_the_omitted_member_in_its_type_and_its_value() {
+    let place = Place { host: "a".into(), port: 22.into() };
+    let value = Partial(place).encode();
+    let (Type::Object(ty), Value::Map(members)) = (Partial::<Place>::ty(), &value) else {
+        panic!("a model is an object");
+    };
+    assert!(ty.members.keys().eq(["host"]), "{ty:?}");
+    assert!(members.keys().eq(["host"]), "{members:?}");
+
+    let read: Attr<Partial<Place>> = Partial::decode(&value, &mut Diagnostics::new()).into();
+    assert_eq!(read.whole(), Place { host: "a".into(), port: Attr::Null }.into());
 }

@@ -1,6 +1,6 @@
 //! The `cluster` object, through which other resources refer to a cluster.
 
-use model::{Attr, AttributeName, List, Map, Model};
+use model::{Attr, AttributeName, List, Map, Model, Omit};
 use planning::config::descriptions::ISSUER_REFERENCE;
 
 use super::issuer_handle::IssuerHandle;
@@ -40,6 +40,12 @@ pub struct ClusterHandle {
     /// SSH settings of the nodes by node key, which dependent resources inherit.
     #[tf(optional, nested)]
     pub ssh: Map<MemberLogin>,
+}
+
+/// An ephemeral certificate contacts only the CA's hosts, so unknown SSH settings of the members
+/// must not defer it.
+impl Omit for ClusterHandle {
+    const OMITTED: AttributeName = Self::SSH;
 }
 
 impl ClusterHandle {

@@ -1,9 +1,7 @@
 //! The `issuer` object, which tells a cluster how to get certificates from a CA. It names hosts and
 //! SSH profiles. It never contains credentials or says which node is active.
 
-use std::collections::BTreeMap;
-
-use model::{Attr, AttributeName, Diagnostics, List, Model, Type, Value, field::Data};
+use model::{Attr, AttributeName, List, Model, Omit};
 
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct IssuerHandle {
@@ -56,27 +54,8 @@ impl IssuerHandle {
     }
 }
 
-/// The handle as the value of an optional attribute. Under `mock_provider`, OpenTofu fails the plan
-/// if such an attribute is unset and its type has an optional member. The CLIs drop the member that
-/// this type lacks.
-#[derive(Clone, Debug, PartialEq)]
-pub struct WithoutFlag(pub IssuerHandle);
-
-impl Data for WithoutFlag {
-    fn ty() -> Type {
-        let mut handle = IssuerHandle::block();
-        handle.attributes.retain(|one| one.name != IssuerHandle::STABLE_SERIAL_NUMBERS.as_str());
-        handle.object()
-    }
-
-    fn decode(value: &Value, diagnostics: &mut Diagnostics) -> Option<Self> {
-        IssuerHandle::decode(value, diagnostics).map(Self)
-    }
-
-    fn encode(&self) -> Value {
-        let mut attributes = BTreeMap::new();
-        self.0.write(&mut attributes);
-        attributes.remove(IssuerHandle::STABLE_SERIAL_NUMBERS.as_str());
-        Value::Map(attributes)
-    }
+/// An optional attribute takes the handle without its flag. Under `mock_provider`, OpenTofu fails
+/// the plan if such an attribute is unset and its type has an optional member.
+impl Omit for IssuerHandle {
+    const OMITTED: AttributeName = Self::STABLE_SERIAL_NUMBERS;
 }

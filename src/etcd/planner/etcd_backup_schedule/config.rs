@@ -1,6 +1,6 @@
 //! The model of `etcd_backup_schedule`.
 
-use model::{Attr, Block, Diagnostics, Model};
+use model::{Attr, Block, Diagnostics, Model, Partial};
 
 use crate::{
     backup::{AccessKey, Keys, KmsDecryptKey, Storage, TalosConfig, describe_kms_credentials},
@@ -10,7 +10,7 @@ use crate::{
         descriptions::{
             CLUSTER_REFERENCE, IDENTIFYING_ADDRESS, ISSUER_REFERENCE, MACHINE, describe_nodes,
         },
-        issuer_handle::{IssuerHandle, WithoutFlag},
+        issuer_handle::IssuerHandle,
     },
 };
 
@@ -36,7 +36,7 @@ pub struct Config {
          and kept for a year. Anyone who can decrypt these backups can access every \
          cluster that trusts the CA, so use separate `recipients`. {ISSUER_REFERENCE}"
     ))]
-    pub issuer: Attr<WithoutFlag>,
+    pub issuer: Attr<Partial<IssuerHandle>>,
     #[tf(block)]
     pub talos: Attr<TalosConfig>,
     /// When to take backups: an interval that divides an hour or a day, such as `30m`, or a systemd
@@ -247,14 +247,6 @@ fn common() -> Block {
 }
 
 impl Config {
-    pub fn issuer_handle(&self) -> Attr<IssuerHandle> {
-        match &self.issuer {
-            Attr::Null => Attr::Null,
-            Attr::Unknown(_) => Attr::unknown(),
-            Attr::Known(issuer) => issuer.0.clone().into(),
-        }
-    }
-
     /// Checks the access key of every block that has one.
     pub fn check_access_keys(&self) -> Diagnostics {
         let mut diagnostics = self.storage.check_access_keys();

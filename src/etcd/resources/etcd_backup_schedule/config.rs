@@ -39,7 +39,7 @@ pub(super) fn complete(config: &Config, planned: &mut Config) {
     if !config.common.nodes.is_null() || config.talos.known().is_some() {
         return;
     }
-    planned.common.nodes = match &planned.issuer_handle() {
+    planned.common.nodes = match &planned.issuer.whole() {
         Attr::Null => cluster_handle::nodes(&planned.cluster),
         issuer => issuer_handle::nodes(issuer),
     };
@@ -240,7 +240,7 @@ pub(super) fn read(config: &Config, diagnostics: &mut Diagnostics) -> Read<Desir
         diagnostics.extend(nodes.check());
     }
     diagnostics.extend(config.storage.near_misses());
-    let ca = match &config.issuer_handle() {
+    let ca = match &config.issuer.whole() {
         // `check` reports that both are missing.
         Attr::Null if cluster.is_null() => None,
         Attr::Null => {

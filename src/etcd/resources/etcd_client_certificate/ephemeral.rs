@@ -1,11 +1,11 @@
 //! The ephemeral `etcd_client_certificate`: an in-memory key and a short-lived certificate for one
 //! run.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use host::proto::{Consumer, SignRequest};
-use model::{Attr, Diagnostic, Diagnostics, Model, Schema, Type, Value, field::Data};
+use model::{Attr, Diagnostic, Diagnostics, Model, Partial, Schema};
 use planner::{
     config::{cluster_handle::ClusterHandle, descriptions::CLUSTER_REFERENCE, duration},
     pki::common_name,
@@ -34,7 +34,7 @@ pub(crate) struct Config {
             "The cluster that the certificate grants access to. {CLUSTER_REFERENCE}"
         )
     )]
-    cluster: Attr<WithoutSsh>,
+    cluster: Attr<Partial<ClusterHandle>>,
     #[tf(optional, description = common_name::DESCRIPTION)]
     common_name: Attr<String>,
     /// Lifetime of the certificate, from `1m` to `24h`. Default: `1h`.
@@ -50,30 +50,6 @@ pub(crate) struct Config {
     /// `trusted_roots` of the cluster.
     #[tf(computed)]
     root_certificate: Attr<String>,
-}
-
-/// Only the CA's hosts are contacted, so unknown SSH settings of the members must not defer the
-/// certificate.
-#[derive(Clone, Debug, PartialEq)]
-struct WithoutSsh(ClusterHandle);
-
-impl Data for WithoutSsh {
-    fn ty() -> Type {
-        let mut handle = ClusterHandle::block();
-        handle.attributes.retain(|one| one.name != ClusterHandle::SSH.as_str());
-        handle.object()
-    }
-
-    fn decode(value: &Value, diagnostics: &mut Diagnostics) -> Option<Self> {
-        ClusterHandle::decode(value, diagnostics).map(Self)
-    }
-
-    fn encode(&self) -> Value {
-        let mut attributes = BTreeMap::new();
-        self.0.write(&mut attributes);
-        attributes.remove(ClusterHandle::SSH.as_str());
-        Value::Map(attributes)
-    }
 }
 
 impl DataSource<Config> for EphemeralCertificate {
@@ -109,7 +85,7 @@ impl DataSource<Config> for EphemeralCertificate {
 impl EphemeralCertificate {
     async fn issue(&self, config: &mut Config) -> Result<(), Diagnostics> {
         let mut diagnostics = Diagnostics::new();
-        let given: &Attr<ClusterHandle> = &config.cluster.cloned().map(|handle| handle.0).into();
+        let given = &config.cluster.whole();
         let read = cluster_handle::identify(given, &mut diagnostics).and_then(|cluster| {
             Some((cluster, cluster_handle::read_issuer(given, &mut diagnostics)?))
         });
@@ -189,15 +165,5 @@ mod tests {
             ["59s", "1m", "24h", "25h", "soon"].map(read),
             [None, Some(60), Some(86_400), None, None]
         );
-    }
-
-    #[test]
-    fn the_cluster_is_returned_with_the_attributes_of_its_type() {
-        let (Type::Object(ty), Value::Map(value)) =
-            (WithoutSsh::ty(), WithoutSsh(ClusterHandle::default()).encode())
-        else {
-            panic!("a handle is an object");
-        };
-        assert!(ty.members.keys().eq(value.keys()), "{value:?}");
     }
 }

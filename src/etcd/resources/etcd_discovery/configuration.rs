@@ -89,7 +89,7 @@ fn inherits_nodes(resource: &Recorded) -> bool {
         return false;
     }
     let values = etcd_backup_schedule::Config::of(&resource.values);
-    let inherited = match &values.issuer_handle() {
+    let inherited = match &values.issuer.whole() {
         Attr::Null => cluster_handle::nodes(&values.cluster),
         issuer => issuer_handle::nodes(issuer),
     };
