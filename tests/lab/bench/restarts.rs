@@ -18,6 +18,10 @@ const TLS: [&str; 3] = [
     "/etc/etcd/ssl/etcd-first-1-client.key",
 ];
 
+/// etcd's timers determine this time, not the machine. The baseline scales with the election
+/// timeout, so a ratio would change with that default.
+const STATUS_503: Goal = Goal::Limit(3.0);
+
 pub(super) fn measure(
     home: &Home,
     provider: &Provider,
@@ -64,13 +68,13 @@ pub(super) fn measure(
     for (what, goal, seconds, baseline) in [
         (
             "Longest time with status 503, in an apply",
-            Goal::Ratio(0.2),
+            STATUS_503,
             applied.longest_503_s,
             plain.longest_503_s,
         ),
         (
             "Longest time with status 503, with systemctl restart",
-            Goal::Ratio(0.2),
+            STATUS_503,
             manual.longest_503_s,
             plain.longest_503_s,
         ),
