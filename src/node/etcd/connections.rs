@@ -4,14 +4,22 @@
 //! client keeps what it has open after its access is withdrawn. A restart would end that, but also
 //! invalidates every login token. Instead, the kernel resets the sockets, as for `ss --kill`
 //! (`sock_diag(7)`), and the remaining clients reconnect.
+//!
+//! The connections of this host's helpers stay. A backup may be running, and the same apply may be
+//! changing users.
 
 use std::{
-    io,
+    collections::BTreeSet,
+    fs, io,
     net::{IpAddr, SocketAddr},
-    os::fd::OwnedFd,
+    os::{fd::OwnedFd, unix::fs::MetadataExt as _},
 };
 
-use formats::{endpoint::Endpoint, etcd::configuration::Configuration};
+use formats::{
+    endpoint::Endpoint,
+    etcd::{configuration::Configuration, member::TIMER_HELPER},
+};
+use procfs::process::{FDTarget, Process, all_processes};
 use rustix::{
     io::Errno,
     net::{self, AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType, netlink},
@@ -39,6 +47,39 @@ const OPEN_STATES: u32 = 1 << 1 | 1 << 8;
 /// `struct inet_diag_sockid`.
 type SocketId = [u8; 48];
 
+/// One end of a connection.
+struct Socket {
+    family: u8,
+    id: SocketId,
+    inode: u32,
+}
+
+impl Socket {
+    fn local(&self) -> SocketAddr {
+        self.address(0, 4)
+    }
+
+    fn remote(&self) -> SocketAddr {
+        self.address(2, 20)
+    }
+
+    fn address(&self, port_offset: usize, ip_offset: usize) -> SocketAddr {
+        let ip: [u8; 16] = std::array::from_fn(|index| self.id[ip_offset + index]);
+        let ip = if self.family == FAMILIES[0] {
+            IpAddr::from([ip[0], ip[1], ip[2], ip[3]])
+        } else {
+            IpAddr::from(ip).to_canonical()
+        };
+        SocketAddr::new(ip, u16::from_be_bytes([self.id[port_offset], self.id[port_offset + 1]]))
+    }
+
+    fn is_accepted_by(&self, listener: SocketAddr) -> bool {
+        let local = self.local();
+        listener.port() == local.port()
+            && (listener.ip().is_unspecified() || listener.ip() == local.ip())
+    }
+}
+
 /// Returns `NotNeeded` if the member with this configuration file had no client.
 pub(super) fn close(root: &Root, configuration_path: &str) -> Result<Outcome, Failed> {
     let path = root.checked_path(configuration_path)?;
@@ -63,38 +104,61 @@ pub(super) fn close(root: &Root, configuration_path: &str) -> Result<Outcome, Fa
 
 /// Closes the connections to these addresses, and returns their number.
 fn close_accepted(listeners: &[SocketAddr]) -> io::Result<usize> {
-    let (family, protocol) = (AddressFamily::NETLINK, Some(netlink::SOCK_DIAG));
-    let kernel = net::socket_with(family, SocketType::DGRAM, SocketFlags::CLOEXEC, protocol)?;
+    let kernel = connect()?;
     let mut closed = 0;
-    for family in FAMILIES {
-        for id in call(&kernel, SOCK_DIAG_BY_FAMILY, REQUEST_DUMP, family, &[0; 48])? {
-            let local = local_address(family, &id);
-            let is_accepted = listeners.iter().any(|listener| {
-                listener.port() == local.port()
-                    && (listener.ip().is_unspecified() || listener.ip() == local.ip())
-            });
-            if !is_accepted {
-                continue;
-            }
-            match call(&kernel, SOCK_DESTROY, REQUEST_WITH_ACK, family, &id) {
-                Ok(_) => closed += 1,
-                // It was closed in the meantime.
-                Err(Errno::NOENT | Errno::STALE) => {}
-                Err(error) => return Err(error.into()),
-            }
+    for socket in of_clients(&kernel, listeners)? {
+        match call(&kernel, SOCK_DESTROY, REQUEST_WITH_ACK, socket.family, &socket.id) {
+            Ok(_) => closed += 1,
+            // It was closed in the meantime.
+            Err(Errno::NOENT | Errno::STALE) => {}
+            Err(error) => return Err(error.into()),
         }
     }
     Ok(closed)
 }
 
-fn local_address(family: u8, id: &SocketId) -> SocketAddr {
-    let address: [u8; 16] = std::array::from_fn(|index| id[4 + index]);
-    let address = if family == FAMILIES[0] {
-        IpAddr::from([address[0], address[1], address[2], address[3]])
-    } else {
-        IpAddr::from(address).to_canonical()
+fn connect() -> Result<OwnedFd, Errno> {
+    let (family, protocol) = (AddressFamily::NETLINK, Some(netlink::SOCK_DIAG));
+    net::socket_with(family, SocketType::DGRAM, SocketFlags::CLOEXEC, protocol)
+}
+
+/// The sockets that these addresses have accepted, except from helpers.
+fn of_clients(kernel: &OwnedFd, listeners: &[SocketAddr]) -> Result<Vec<Socket>, Errno> {
+    let mut sockets = Vec::new();
+    for family in FAMILIES {
+        sockets.extend(call(kernel, SOCK_DIAG_BY_FAMILY, REQUEST_DUMP, family, &[0; 48])?);
+    }
+    // This comes second, so that it includes a socket that was opened during the listing.
+    let inodes = inodes_of_helpers();
+    let spared: BTreeSet<_> = sockets
+        .iter()
+        .filter(|socket| inodes.contains(&socket.inode.into()))
+        .map(|socket| (socket.local(), socket.remote()))
+        .collect();
+    sockets.retain(|socket| {
+        listeners.iter().any(|listener| socket.is_accepted_by(*listener))
+            && !spared.contains(&(socket.remote(), socket.local()))
+    });
+    Ok(sockets)
+}
+
+/// The sockets of this user's processes that run this binary or that of the timers. A process can
+/// choose its name, so the file identifies it.
+fn inodes_of_helpers() -> BTreeSet<u64> {
+    let identify = |path: &str| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
+    let helpers = ["/proc/self/exe", TIMER_HELPER].map(identify);
+    let user = rustix::process::geteuid().as_raw();
+    let is_helper = |process: &Process| {
+        let binary = identify(&format!("/proc/{}/exe", process.pid));
+        binary.is_some() && helpers.contains(&binary) && process.uid().ok() == Some(user)
     };
-    SocketAddr::new(address, u16::from_be_bytes([id[0], id[1]]))
+    let processes = all_processes().into_iter().flatten().flatten().filter(is_helper);
+    let files = processes.flat_map(|process| process.fd().into_iter().flatten().flatten());
+    let inodes = files.filter_map(|file| match file.target {
+        FDTarget::Socket(inode) => Some(inode),
+        _ => None,
+    });
+    inodes.collect()
 }
 
 /// Sends a `struct inet_diag_req_v2`, and returns the sockets in the replies.
@@ -104,7 +168,7 @@ fn call(
     flags: u16,
     family: u8,
     id: &SocketId,
-) -> Result<Vec<SocketId>, Errno> {
+) -> Result<Vec<Socket>, Errno> {
     let header = [&72_u32.to_ne_bytes()[..], &kind.to_ne_bytes(), &flags.to_ne_bytes(), &[0; 8]];
     let body = [&[family, IPPROTO_TCP, 0, 0][..], &OPEN_STATES.to_ne_bytes(), id];
     net::send(kernel, &[header.concat(), body.concat()].concat(), SendFlags::empty())?;
@@ -122,8 +186,10 @@ fn call(
                     code => Err(Errno::from_raw_os_error(-code)),
                 };
             }
-            // `struct inet_diag_msg` has four bytes before the ID.
-            sockets.push(field(rest, HEADER_BYTES + 4)?);
+            // The offsets are those of `struct inet_diag_msg`.
+            let id = field(rest, HEADER_BYTES + 4)?;
+            let inode = u32::from_ne_bytes(field(rest, HEADER_BYTES + 68)?);
+            sockets.push(Socket { family, id, inode });
             rest = rest.get(length.max(HEADER_BYTES).next_multiple_of(4)..).unwrap_or_default();
         }
     }
@@ -131,4 +197,31 @@ fn call(
 
 fn field<const BYTES: usize>(message: &[u8], offset: usize) -> Result<[u8; BYTES], Errno> {
     message.get(offset..).and_then(<[u8]>::first_chunk).copied().ok_or(Errno::BADMSG)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{
+        net::{TcpListener, TcpStream},
+        process::Command,
+    };
+
+    use super::*;
+
+    #[test]
+    #[expect(clippy::disallowed_methods, reason = "the test has no runtime")]
+    fn selects_the_connections_of_other_programs_and_spares_those_of_helpers() {
+        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+        let server = listener.local_addr().expect("an address");
+        let _own = TcpStream::connect(server).expect("a connection");
+        let _accepted = listener.accept().expect("the own connection");
+        let script = format!("read -r </dev/tcp/127.0.0.1/{}", server.port());
+        let mut other = Command::new("bash").args(["-c", &script]).spawn().expect("bash");
+        let (connection, client) = listener.accept().expect("the other connection");
+
+        let selected = of_clients(&connect().expect("netlink"), &[server]).expect("the sockets");
+        drop(connection);
+        other.wait().expect("it ends with its connection");
+        assert_eq!(selected.iter().map(Socket::remote).collect::<Vec<_>>(), [client]);
+    }
 }
