@@ -15,7 +15,7 @@ use super::{
     observed::Observed,
     render,
     step::Step,
-    sudo, takeover,
+    sudo, takeover, upgrade,
 };
 use crate::{
     config::duration,
@@ -86,13 +86,11 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
     let changed = manifest
         .as_ref()
         .is_none_or(|manifest| manifest.started_with != desired.configuration_hash());
+    let is_outdated = host.ca.as_ref().is_some_and(|ca| upgrade::is_due(desired, observed, ca));
     // `ca.json` contains the provisioner's public key.
     let is_incomplete = files == Files::Intact
         && host.ca.as_ref().is_some_and(|ca| {
-            ca.lacks_provisioner_key
-                || ca.lacks_name
-                || ca.has_extra_roots
-                || ca.has_outdated_provisioners
+            ca.lacks_provisioner_key || ca.lacks_name || ca.has_extra_roots || is_outdated
         });
 
     let intermediate = if is_copy { None } else { intermediate(desired, key, host, files) };
@@ -119,7 +117,7 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
         if is_copy { Step::Configure { node: node() } } else { Step::Initialise { node: node() } };
     // A copy without a source has nothing to configure yet.
     if !is_copy || source.is_some() {
-        let sentence = configuration_fault(desired, host, files, is_copy);
+        let sentence = configuration_fault(desired, observed, host, files, is_copy);
         let is_pending = match files {
             Files::NotCreated | Files::Lost => is_copy,
             _ => reconfigured,
@@ -182,6 +180,7 @@ fn missing_keys(desired: &Desired, host: &HostFacts, files: Files) -> Vec<Findin
 /// The drift in the CA's configuration, if any.
 fn configuration_fault(
     desired: &Desired,
+    observed: &Observed,
     host: &HostFacts,
     files: Files,
     is_copy: bool,
@@ -205,7 +204,7 @@ fn configuration_fault(
         Files::Intact if ca.is_some_and(|ca| ca.has_extra_roots) => {
             Some(format!("{directory}/{ROOT} has further certificates, which step-ca would trust"))
         }
-        Files::Intact if ca.is_some_and(|ca| ca.has_outdated_provisioners) => {
+        Files::Intact if ca.is_some_and(|ca| upgrade::is_due(desired, observed, ca)) => {
             Some(format!("the provisioners for renewals in {configuration} are outdated"))
         }
         Files::Intact | Files::NotCreated | Files::Lost => None,

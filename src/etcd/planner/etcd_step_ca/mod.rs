@@ -27,6 +27,7 @@ mod run;
 mod step;
 mod sudo;
 mod takeover;
+mod upgrade;
 
 pub use config::Config;
 pub use copies::backup_to_restore;

@@ -40,6 +40,7 @@ pub(crate) struct EtcdStepCa;
 impl Hosted for Config {
     fn complete(change: &Change<Self>, planned: &mut Self, _: &Archives) {
         planned.complete(&change.prior, &change.config);
+        planned.plan_stable_serials(&change.prior, &Observed::stored(&change.private));
     }
 
     fn check_configuration(config: &Self) -> Diagnostics {
@@ -100,7 +101,11 @@ impl ResourceType for EtcdStepCa {
             state.urls = Attr::unknown();
             return;
         };
-        let handle = desired.issuer();
+        let mut handle = desired.issuer();
+        // Only a plan changes this, because consumers rely on the provisioners that its apply adds.
+        if let Some(issuer) = state.issuer.known() {
+            handle.keeps_serials = issuer.stable_serial_numbers.is_true();
+        }
         state.urls = handle.urls.iter().cloned().collect();
         let issuer = issuer_handle::value(&handle, &desired.provisioner, &state.common.nodes);
         state.issuer = issuer.into();
@@ -124,15 +129,11 @@ impl ResourceType for EtcdStepCa {
             }
             let desired =
                 Desired { root_fingerprint: Some(ca.root_fingerprint.clone()), ..desired.clone() };
-            // Consumers must not rely on the new provisioners before an apply has added them.
-            let keeps_serials = match (by, state.issuer.known()) {
-                (Observer::Apply { .. }, _) => true,
-                (Observer::Refresh, Some(issuer)) => issuer.stable_serial_numbers.is_true(),
-                (Observer::Refresh, None) => !ca.has_outdated_provisioners,
-            };
+            let is_imported = matches!(by, Observer::Refresh) && state.issuer.known().is_none();
             Self::set_derived(state, Some(&desired));
-            if let Some(issuer) = state.issuer.known_mut() {
-                issuer.stable_serial_numbers = keeps_serials.then_some(true).into();
+            if is_imported && let Some(issuer) = state.issuer.known_mut() {
+                issuer.stable_serial_numbers =
+                    (!ca.has_outdated_provisioners).then_some(true).into();
             }
         }
     }

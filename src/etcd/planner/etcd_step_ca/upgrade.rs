@@ -1,0 +1,69 @@
+//! Decides when a CA of an earlier release gets the provisioners that keep serial numbers.
+//!
+//! That update needs the active node, and makes every consumer reissue its certificates. Core skips
+//! a cluster if the update of its CA fails. For example, a user installs this release to recover a
+//! cluster whose first host, which also had the CA, is lost. So the CA stays as it is while its
+//! active node is down, and is updated once that node returns or another one becomes active.
+
+use super::{config::Config, desired::Desired, observed::Observed};
+use crate::observation::facts::{CaFact, Fact};
+
+fn is_down(observed: &Observed, active: &str) -> bool {
+    let mut hosts = observed.hosts.iter();
+    hosts.any(|(key, fact)| key.as_str() == active && matches!(fact, Fact::Unknown(_)))
+}
+
+/// Whether the provisioners of a node are updated now.
+pub(super) fn is_due(desired: &Desired, observed: &Observed, ca: &CaFact) -> bool {
+    ca.has_outdated_provisioners && !is_down(observed, desired.active.as_str())
+}
+
+impl Config {
+    /// Reports to consumers that renewals keep serial numbers, unless the update has to wait.
+    pub fn plan_stable_serials(&mut self, prior: &Self, refreshed: &Observed) {
+        let must_wait = self.active_node == prior.active_node
+            && self.common.nodes == prior.common.nodes
+            && is_down(refreshed, &prior.active_node.or_default());
+        if !must_wait && let Some(issuer) = self.issuer.known_mut() {
+            issuer.stable_serial_numbers = true.into();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        config::issuer_handle::IssuerHandle,
+        etcd_step_ca::fixture::{describe_plan, key, pair, pair_hosts, read, two},
+    };
+
+    fn outdated(is_first_down: bool) -> Observed {
+        let mut hosts = pair_hosts();
+        for host in &mut hosts {
+            host.ca.as_mut().expect("a CA").has_outdated_provisioners = true;
+        }
+        let [first, second] = hosts;
+        let mut observed = pair(first, second);
+        if is_first_down {
+            observed.hosts.insert(key(), Fact::Unknown("no route".to_owned()));
+        }
+        observed
+    }
+
+    #[test]
+    fn the_update_waits_for_the_active_node_or_a_failover() {
+        let prior = Config { issuer: IssuerHandle::default().into(), ..two() };
+        for (active, is_first_down, is_updated) in
+            [("1", false, true), ("1", true, false), ("2", true, true)]
+        {
+            let observed = outdated(is_first_down);
+            let mut planned = Config { active_node: active.into(), ..prior.clone() };
+            planned.plan_stable_serials(&prior, &observed);
+            let is_promised = planned.issuer.or_default().stable_serial_numbers.is_true();
+            let plan = describe_plan(&read(&planned), &observed);
+            let has_steps = plan.contains("prepare the host of node 2");
+            assert_eq!([is_promised, has_steps], [is_updated; 2], "{active}: {plan}");
+        }
+    }
+}
