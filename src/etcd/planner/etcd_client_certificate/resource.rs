@@ -36,7 +36,8 @@ impl OnHosts for Desired {
     type Answers = ();
 
     fn is_clean_up_optional(&self, forgets_unreachable: bool) -> bool {
-        forgets_unreachable && self.revokes()
+        // Otherwise a host that returns could renew to a number that is not revoked.
+        forgets_unreachable && self.revokes() && self.has_stable_serials()
     }
 
     fn name(&self) -> &Name {

@@ -210,6 +210,9 @@ mod tests {
         assert!(desired().is_clean_up_optional(true));
         assert!(!desired().is_clean_up_optional(false));
         assert!(!unrevoked.is_clean_up_optional(true));
+        let mut renewable = desired();
+        renewable.issuer.keeps_serials = false;
+        assert!(!renewable.is_clean_up_optional(true));
     }
 
     #[test]

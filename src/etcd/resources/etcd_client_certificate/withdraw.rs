@@ -21,7 +21,7 @@ use crate::{
 /// Tells the CA that a host still needs `/renew`. The update may never reach that host, and the CA
 /// disables the endpoint as soon as its clusters do without it.
 pub(super) async fn keep_renew_endpoint(target: &Target<Desired>, known: &Observed) -> Diagnostics {
-    if needed_renew_endpoint(&target.desired, known) {
+    if state_needs_renew_endpoint(&target.desired, known) {
         report(target, true).await
     } else {
         Diagnostics::new()
@@ -43,7 +43,7 @@ pub(super) async fn after_update(
     let is_needed = needs_renew_endpoint(desired, observed);
     if is_needed
         || needs_renew_endpoint(desired, &before)
-        || needed_renew_endpoint(desired, &known)
+        || state_needs_renew_endpoint(desired, &known)
         || prior.renew_trigger != planned.renew_trigger
     {
         diagnostics.extend(report(target, is_needed).await);
@@ -105,10 +105,9 @@ fn needs_renew_endpoint(desired: &Desired, observed: &Observed) -> bool {
     desired.has_timers && observed.needs_renew_endpoint(desired.nodes.keys())
 }
 
-/// The same for what the state has stored, to which a node that is being added is unknown.
-fn needed_renew_endpoint(desired: &Desired, known: &Observed) -> bool {
-    let recorded = desired.nodes.keys().filter(|key| known.hosts.contains_key(key));
-    desired.has_timers && known.needs_renew_endpoint(recorded)
+/// For the nodes in the state: those that leave count, and those that are being added do not.
+fn state_needs_renew_endpoint(desired: &Desired, known: &Observed) -> bool {
+    desired.has_timers && known.needs_renew_endpoint(known.hosts.keys())
 }
 
 async fn report(target: &Target<Desired>, is_needed: bool) -> Diagnostics {
