@@ -3,6 +3,7 @@
 //! that it wrote.
 
 mod admission;
+mod incidents;
 mod options;
 mod recoveries;
 mod revocation;

@@ -72,12 +72,13 @@ fn renew_all(site: &Site) -> Outcome {
     site.hosts().iter().try_for_each(|host| shell(host, RENEW).map(drop))
 }
 
-fn starts(site: &Site) -> Result<Vec<usize>, Box<dyn Error>> {
+/// How often each of these members has been started.
+pub(super) fn starts(site: &Site, members: &[usize]) -> Result<Vec<usize>, Box<dyn Error>> {
     let count = |number: usize| {
         let journal = format!("journalctl -o cat -u etcd-demo-{number}");
         Ok(shell(&site.hosts()[number - 1], &journal)?.matches("Starting etcd-").count())
     };
-    (1..=3).map(count).collect()
+    members.iter().copied().map(count).collect()
 }
 
 fn create(scene: &Scene<'_>, earlier: &Earlier) -> Outcome {
@@ -105,7 +106,7 @@ fn an_installation_of_0_7_0_gets_revocation_without_rejecting_a_client() -> Outc
     let scene = Scene::new(&site)?;
     create(&scene, &earlier)?;
     let elected = leadership(&site, primary)?;
-    assert_eq!(starts(&site)?, [1; 3]);
+    assert_eq!(starts(&site, &[1, 2, 3])?, [1; 3]);
 
     client.kill()?;
     scene.user.install()?;
@@ -114,7 +115,7 @@ fn an_installation_of_0_7_0_gets_revocation_without_rejecting_a_client() -> Outc
         scene.follow("tofu init -upgrade && tofu apply")?.expect_output(RESTART_MEMBERS);
         Ok(())
     })?;
-    assert_eq!(starts(&site)?, [2; 3]);
+    assert_eq!(starts(&site, &[1, 2, 3])?, [2; 3]);
     expect_progress(&site, primary, replica, "upgraded")?;
     assert_eq!(leadership(&site, primary)?, elected);
 
@@ -142,7 +143,7 @@ fn an_installation_of_0_7_0_gets_revocation_without_rejecting_a_client() -> Outc
     scene.follow("rm app.tf && tofu apply")?;
     assert!(!accepts(&site, "/root/copy/etcd-demo"));
     expect_progress(&site, primary, replica, "revoked")?;
-    assert_eq!((leadership(&site, primary)?, starts(&site)?), (elected, vec![2; 3]));
+    assert_eq!((leadership(&site, primary)?, starts(&site, &[1, 2, 3])?), (elected, vec![2; 3]));
     drop(scene);
     site.down()
 }
