@@ -60,7 +60,7 @@ fn journal(host: &Host) -> String {
 /// Moves Patroni to another port as the migration guide describes it.
 fn move_patroni(scene: &Scene, port: u16) -> Outcome {
     configure(scene, port)?;
-    let commands = demo_code("docs/guides/migrate-by-joining.md", "## Patroni", "shell")?.concat();
+    let commands = demo_code("docs/guides/migrate-by-joining.md", "### Patroni", "shell")?.concat();
     let host = &scene.hosts()[0];
     host.root_text(&["timeout", "180", "sh", "-ec", &commands])
         .map_err(|error| format!("{error}\n{}", journal(host)))?;
