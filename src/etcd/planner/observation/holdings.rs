@@ -5,8 +5,9 @@
 //! has been revoked. For example, node 3 has the number 7 for the key K, and then gets a new host.
 //! Once that host has a certificate for another key, no node has K, and 7 is withdrawn.
 //!
-//! An apply that is killed saves no state. So before a new host gets a certificate, the remaining
-//! hosts get a record of it, which the next refresh reads. A completed apply deletes that record.
+//! An apply that is killed saves no state, and if only the provider is killed, Core even drops the
+//! private state. So the remaining hosts get a record of all numbers when an update starts, and
+//! before a new host gets a certificate. The next refresh reads it. A completed apply deletes it.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -33,6 +33,7 @@ use super::{
     outcome_of_run,
     settings::{is_unchanged, updated, with_settings, without_hosts},
     timer_helper,
+    unsaved::record_holdings,
 };
 use crate::{
     context::{Context, Setup, known_archives},
@@ -216,6 +217,7 @@ impl<'a, K: ResourceType> UpdateRequest<'a, K> {
     ) -> Result<Outcome<K::Config>, Diagnostics> {
         let Self { context, change, prior, target } = self;
         K::require_secrets(&change.config, &apply.view)?;
+        record_holdings(&target.hosts, &target.desired, &apply.view).await;
         let repaired = self.repair_helper(&mut apply.view.observed).await;
         let mut diagnostics = Diagnostics::new();
         // A failed clean-up does not hold up the other hosts.
