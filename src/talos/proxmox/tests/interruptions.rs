@@ -86,17 +86,20 @@ async fn a_token_without_sys_audit_waits_for_its_own_copy_task() -> Outcome {
     let account =
         Account::new("ci@pve").grant("/storage/local", &privileges).token("main", "secret");
     let server = spec(Spec { accounts: vec![account], ..Spec::default() });
-    server.slow_tasks(3);
+    server.hold_tasks();
     server.fault(Fault::once("/upload", Effect::CutAnswer));
     let mut request = upload("pve01", "local", "x.iso");
     request.restarts = 1;
-    let client = client_with_token(&server, "ci@pve!main=secret");
-    client.upload(&request, &source(&noise(SIZE)), None).await?;
-    let calls = server.calls();
-    let second_upload = calls.iter().rposition(|call| call.path.contains("/upload"));
-    let first_poll = calls.iter().position(|call| call.path.contains("/tasks/UPID"));
-    assert_eq!(server.count("POST", "/upload"), 2);
-    assert!(first_poll.is_some() && first_poll < second_upload);
+    let (client, source) = (client_with_token(&server, "ci@pve!main=secret"), source(&noise(SIZE)));
+    let release = async {
+        until("the task is polled twice", || server.count("GET", "/tasks/UPID") > 1).await;
+        let uploads = server.count("POST", "/upload");
+        server.release_tasks();
+        uploads
+    };
+    let (uploaded, while_held) = tokio::join!(client.upload(&request, &source, None), release);
+    uploaded?;
+    assert_eq!((while_held, server.count("POST", "/upload")), (1, 2));
     Ok(())
 }
 
