@@ -130,6 +130,7 @@ pub(crate) fn ensure_item(
         Item::BackupSecrets(item) => host.write_secrets(owner, &item, now_ms)?,
         Item::Reload(_) => false,
         Item::Absent(absent) => {
+            host.claims.remove(&absent.path);
             // A certificate and its key are one entry here, and the provider removes both.
             host.files.remove(&absent.path).is_some()
                 || host.certificates.remove(&absent.path).is_some()

@@ -202,8 +202,9 @@ impl World {
         {
             return directory(0o700, true);
         }
+        let owner = host.owner_of(&query.path, owners).cloned().unwrap_or_default();
         let Some(file) = host.files.get(&query.path) else {
-            return absent(&query.path);
+            return FileFact { owner, ..absent(&query.path) };
         };
         let recorded = host.recorded.get(&query.path);
         let inventory = host.secrets(&query.path).unwrap_or_default().inventory();
@@ -231,7 +232,7 @@ impl World {
             secrets: inventory.into_iter().map(|(name, id)| (name.to_string(), id)).collect(),
             content,
             recorded_sha256: recorded.cloned().unwrap_or_default(),
-            owner: host.owner_of(&query.path, owners).cloned().unwrap_or_default(),
+            owner,
             is_created: recorded.is_some(),
             ..FileFact::default()
         }
