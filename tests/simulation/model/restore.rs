@@ -90,6 +90,15 @@ impl World {
         for key in voters.iter().filter(|key| **key != survivor) {
             self.reinstall(key);
         }
+        // The provider cannot tell removed members from ones that the survivor has not heard of. If
+        // they would be a quorum with it, it refuses, and the operator discards their data.
+        let is_removed = |key: &&NodeKey| self.hosts[*key].data.is_some() && !voters.contains(key);
+        let removed: Vec<NodeKey> = self.desired.nodes.keys().filter(is_removed).cloned().collect();
+        if removed.len() + 1 >= quorum(self.desired.nodes.len()) {
+            for key in &removed {
+                self.reinstall(key);
+            }
+        }
         self.request_restore(format!("member:{survivor}"));
         "all hosts but one are wiped, and a recovery is requested"
     }

@@ -117,7 +117,9 @@ pub enum Blocker {
     ForceNewClusterWithQuorum,
     #[error(
         "{} may come back with data and form a quorum with {source_member}. Bring them back, or \
-         list the nodes whose hosts are permanently lost in `restore.gone_nodes`",
+         list the nodes whose hosts are permanently lost in `restore.gone_nodes`. If a reachable \
+         one cannot rejoin and `doctor` shows that its copy is older, stop its member and move its \
+         data directory aside",
         list(returning)
     )]
     MembersMayReturn { source_member: Location, returning: Vec<Location> },

@@ -141,6 +141,7 @@ mod tests {
         lose(&mut facts, "3");
         let returning = why_not(&requested("member:1", &["3"]), &facts);
         assert!(returning.starts_with("node 2 (10.0.1.12) may come back with data"), "{returning}");
+        assert!(returning.ends_with("move its data directory aside"), "{returning}");
         for wrong in ["member:9", "member:3"] {
             let unobserved = why_not(&requested(wrong, &[]), &facts);
             assert!(unobserved.contains("is not known to have data"), "{unobserved}");
