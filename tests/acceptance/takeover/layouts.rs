@@ -371,7 +371,7 @@ mod soak {
         // The previous tool renews the certificates, and no apply has copied them yet.
         replace(cluster)?;
         back_up(1)?;
-        adopted.add(CONVERGE)?;
+        adopted.add(&format!("{CONVERGE}\naccept_losses = [\"tls-max-version\"]"))?;
         apply(cluster)?;
         assert_eq!(
             cluster.etcdctl("--insecure-skip-tls-verify get key --print-value-only")?.trim(),
