@@ -112,8 +112,11 @@ fn quorum_is_repaired_while_the_active_ca_node_is_down() -> Outcome {
         assert_eq!(starts(&site, &[2, 3])?, [2, 1], "a restart would have cost the quorum");
         scene.move_to(&[fourth, second, third])?;
         scene.write("app.tf", &CLIENT.replace("KEYS", r#"["2", "3"]"#))?;
+        scene.follow("tofu apply")?;
+        // The cluster is healthy again, so the next plan has the restart.
         scene.apply()
     })?;
+    assert_eq!(starts(&site, &[2, 3])?, [2, 2]);
     expect_renewals(&[fourth, second, third])?;
 
     // The last timer that needed step-ca's own renewal has left with its host.
