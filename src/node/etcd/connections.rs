@@ -19,7 +19,7 @@ use formats::{
     endpoint::Endpoint,
     etcd::{configuration::Configuration, member::TIMER_HELPER},
 };
-use procfs::process::{FDTarget, Process, all_processes};
+use procfs::process::{Process, all_processes};
 use rustix::{
     io::Errno,
     net::{self, AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType, netlink},
@@ -29,6 +29,7 @@ use crate::{
     failure::Failed,
     files::{bounded, root::Root},
     proto::Outcome,
+    system::port::socket_inodes,
 };
 
 // From `linux/netlink.h`, `linux/sock_diag.h` and `linux/inet_diag.h`.
@@ -153,12 +154,7 @@ fn inodes_of_helpers() -> BTreeSet<u64> {
         binary.is_some() && helpers.contains(&binary) && process.uid().ok() == Some(user)
     };
     let processes = all_processes().into_iter().flatten().flatten().filter(is_helper);
-    let files = processes.flat_map(|process| process.fd().into_iter().flatten().flatten());
-    let inodes = files.filter_map(|file| match file.target {
-        FDTarget::Socket(inode) => Some(inode),
-        _ => None,
-    });
-    inodes.collect()
+    processes.flat_map(|process| socket_inodes(&process)).collect()
 }
 
 /// Sends a `struct inet_diag_req_v2`, and returns the sockets in the replies.

@@ -45,12 +45,17 @@ pub(crate) fn all_listeners() -> Vec<(SocketAddr, u64)> {
 
 /// Name and unit of the process that has the socket with this inode open.
 pub(crate) fn holder(inode: u64) -> (String, String) {
-    let has_socket = |process: &Process| {
-        let mut files = process.fd().into_iter().flatten().flatten();
-        files.any(|file| matches!(file.target, FDTarget::Socket(own) if own == inode))
-    };
+    let has_socket = |process: &Process| socket_inodes(process).any(|own| own == inode);
     let process = all_processes().into_iter().flatten().flatten().find(has_socket);
     process.map_or_default(|process| (name_of(&process), unit_of(&process)))
+}
+
+/// The inodes of the sockets that a process has open.
+pub(crate) fn socket_inodes(process: &Process) -> impl Iterator<Item = u64> + use<> {
+    process.fd().into_iter().flatten().flatten().filter_map(|file| match file.target {
+        FDTarget::Socket(inode) => Some(inode),
+        _ => None,
+    })
 }
 
 pub(crate) fn name_of(process: &Process) -> String {
