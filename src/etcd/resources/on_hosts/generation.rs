@@ -1,7 +1,7 @@
 //! The attribute `generation`, and its record on the hosts (ADR 33).
 
 use futures::future::join_all;
-use host::proto::{Absent, EnsureRequest, File, Item, TimerHelper, item};
+use host::proto::{Absent, EnsureRequest, Item, TimerHelper, item};
 use model::{Attr, Diagnostics, Model as _, field::Field as _, json::to_json};
 use planner::{
     backup::{RESTORE, RestoreConfig},
@@ -24,7 +24,10 @@ use super::{
     settings::{with_settings, without_hosts},
     titled,
 };
-use crate::remote::{hosts::observe_records, requests::ensure};
+use crate::remote::{
+    hosts::observe_records,
+    requests::{ensure, public_record},
+};
 
 pub(crate) fn own(state: &Common) -> Option<u32> {
     state.generation.cloned()?.try_into().ok()
@@ -117,15 +120,7 @@ pub(super) async fn record<K: ResourceType>(
         digests: planned::<K>(change),
         by: hosts.context().origin.clone(),
     };
-    let file = File {
-        path: Generation::path(&owner),
-        user: "root".to_owned(),
-        group: "root".to_owned(),
-        mode: 0o644,
-        content: serde_json::to_vec(&generation).expect("plain data serializes to JSON"),
-        ..File::default()
-    };
-    let file = Item { item: Some(item::Item::File(file)) };
+    let file = public_record(Generation::path(&owner), &generation);
     let record = |key| {
         let host = observed.host(key).filter(|host| host.owner.is_some())?;
         let mut items = vec![file.clone()];

@@ -3,10 +3,7 @@
 
 use formats::mutex::lock_ignoring_poison;
 use futures::future::join_all;
-use host::{
-    proto::{EnsureRequest, File, Item, item},
-    rpc,
-};
+use host::{proto::EnsureRequest, rpc};
 use planner::{
     lifecycle::on_hosts::{OnHosts, OnHostsExt as _, View},
     name::NodeKey,
@@ -14,7 +11,7 @@ use planner::{
 };
 
 use super::{Job, ResourceType};
-use crate::remote::hosts::Hosts;
+use crate::remote::{hosts::Hosts, requests::public_record};
 
 impl<K: ResourceType> Job<'_, K> {
     /// Precedes the installation of a certificate on the host of `key`. A refresh finds those on
@@ -42,19 +39,11 @@ pub(super) async fn record_holdings<D: OnHosts>(hosts: &Hosts, desired: &D, view
     if holdings.is_empty() {
         return;
     }
-    let file = File {
-        path: unsaved_path(&desired.owner()),
-        user: "root".to_owned(),
-        group: "root".to_owned(),
-        mode: 0o644,
-        content: serde_json::to_vec(&holdings).expect("plain data serializes to JSON"),
-        ..File::default()
-    };
     // Without `now_ms`, the ledger records no change, so printed `leave` commands stay valid.
     let request = EnsureRequest {
         owner: desired.owner(),
         id: desired.id().to_owned(),
-        items: vec![Item { item: Some(item::Item::File(file)) }],
+        items: vec![public_record(unsaved_path(&desired.owner()), &holdings)],
         ..EnsureRequest::default()
     };
     let has_resource = |key| view.observed.host(key).is_some_and(|host| host.owner.is_some());

@@ -44,6 +44,19 @@ pub(crate) fn file_queries(queries: Vec<Query>) -> Vec<FileQuery> {
 }
 
 /// Converts the planner's items to the helper's messages.
+/// A JSON file of root that every user can read.
+pub(crate) fn public_record(path: String, record: &impl serde::Serialize) -> Item {
+    let file = File {
+        path,
+        user: "root".to_owned(),
+        group: "root".to_owned(),
+        mode: 0o644,
+        content: serde_json::to_vec(record).expect("plain data serializes to JSON"),
+        ..File::default()
+    };
+    Item { item: Some(item::Item::File(file)) }
+}
+
 pub(crate) fn items(items: Vec<planner::host::item::Item>) -> Vec<Item> {
     items.into_iter().map(item).collect()
 }
