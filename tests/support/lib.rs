@@ -23,3 +23,8 @@ pub use workdir::{Run, Workdir};
 
 /// The result type of a test.
 pub type Outcome = Result<(), Box<dyn std::error::Error>>;
+
+/// Runs a script as root on a host until its first error, and returns its output.
+pub fn shell(host: &lab::Host, script: &str) -> Result<String, Box<dyn std::error::Error>> {
+    Ok(host.root_text(&["sh", "-ec", script])?)
+}

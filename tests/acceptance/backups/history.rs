@@ -2,13 +2,13 @@
 
 use std::{error::Error, fs, path::PathBuf};
 
-use lab::Host;
 use property::assert_error;
 use serde_json::json;
 use tests::{
     Outcome,
     cluster::{Member, until},
     page::code,
+    shell,
 };
 
 use super::{TAKE, filled, found, point_in_time::Scene};
@@ -36,10 +36,6 @@ resource "etcd_client_certificate" "app" {
   nodes   = { "1" = { host = var.hosts[0] } }
 }
 "#;
-
-fn shell(host: &Host, script: &str) -> Result<String, Box<dyn Error>> {
-    Ok(host.root_text(&["sh", "-ec", script])?)
-}
 
 fn snapshots(scene: &Scene) -> Vec<PathBuf> {
     found(&scene.bucket.path("etcd/demo"), ".db.age")

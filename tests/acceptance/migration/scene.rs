@@ -7,6 +7,7 @@ use serde_json::{Value as Json, json};
 use tests::{
     Outcome, Run, Site,
     cluster::until,
+    shell,
     writer::{Endpoint, while_writing_to},
 };
 
@@ -23,10 +24,6 @@ pub(crate) const MOVED: &str = "clients_moved = true";
 const CREATE_CA: &str = "openssl req -x509 -newkey rsa:2048 -nodes -keyout ca.key -out ca.crt \
                          -subj /CN=old-ca -days 3650 -addext \
                          keyUsage=critical,keyCertSign,digitalSignature";
-
-pub(crate) fn shell(host: &Host, script: &str) -> Result<String, Box<dyn Error>> {
-    Ok(host.root_text(&["sh", "-ec", script])?)
-}
 
 pub(super) fn path(host: &Host, path: &str) -> PathBuf {
     host.root_directory().join(path.trim_start_matches('/'))

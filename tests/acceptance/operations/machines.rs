@@ -4,11 +4,7 @@ use std::{error::Error, fs, net::IpAddr, time::Duration};
 
 use lab::Host;
 use serde_json::json;
-use tests::{Outcome, Site, cluster::until, writer::record};
-
-fn shell(host: &Host, script: &str) -> Result<String, Box<dyn Error>> {
-    Ok(host.root_text(&["sh", "-ec", script])?)
-}
+use tests::{Outcome, Site, cluster::until, shell, writer::record};
 
 /// Runs etcdctl against the member of node 1, whichever address it has.
 fn etcdctl(site: &Site, arguments: &str) -> Result<String, Box<dyn Error>> {

@@ -4,7 +4,7 @@
 use std::{error::Error, fs};
 
 use lab::{Host, HostSpec, Release};
-use tests::{Outcome, Site, cluster::until, page::code};
+use tests::{Outcome, Site, cluster::until, page::code, shell};
 
 use super::maintenance::HELPER;
 use crate::backups::{Age, TAKE};
@@ -14,10 +14,6 @@ const GUIDE: &str = "docs/guides/networks.md";
 fn site(name: &str, hosts: usize) -> Result<Site, Box<dyn Error>> {
     let spec = HostSpec::new(Release::Bookworm).with_packages(&["nftables", "curl"]);
     Site::new(name, vec![spec; hosts])?.with_helper()
-}
-
-fn shell(host: &Host, script: &str) -> Result<String, Box<dyn Error>> {
-    Ok(host.root_text(&["sh", "-ec", script])?)
 }
 
 /// The nodes in a section of the guide, with the addresses of the lab.

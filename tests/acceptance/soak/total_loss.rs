@@ -8,6 +8,7 @@ use tests::{
     Outcome, Run,
     cluster::{Member, until},
     page::code,
+    shell,
     workdir::provider,
     writer::record,
 };
@@ -42,10 +43,6 @@ resource "etcd_client_certificate" "NAME" {
   deletion_protection = false
 }
 "#;
-
-fn shell(host: &Host, script: &str) -> Result<String, Box<dyn Error>> {
-    Ok(host.root_text(&["sh", "-ec", script])?)
-}
 
 /// Whether the certificate in a directory may write a key.
 fn can_put(host: &Host, directory: &str, key: &str) -> bool {

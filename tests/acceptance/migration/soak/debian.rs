@@ -3,12 +3,12 @@
 use std::{error::Error, fs, process::Command};
 
 use lab::{Family, HostSpec, Release, bucket::Bucket, peers::provider::Cli};
-use tests::{Outcome, Run, cluster::until};
+use tests::{Outcome, Run, cluster::until, shell};
 
 use crate::{
     backups::{Age, log_in, schedule},
     lifecycle::killed::Kill,
-    migration::scene::{MOVED, NEW_PORT, Scene, path, shell},
+    migration::scene::{MOVED, NEW_PORT, Scene, path},
     operations::actions::{ACTIONS, invoke},
 };
 

@@ -9,11 +9,11 @@ use std::{
 };
 
 use lab::{Home, Host, HostSpec, Release, peers::program::Program};
-use tests::{Outcome, cluster::until};
+use tests::{Outcome, cluster::until, shell};
 
 use crate::{
     lifecycle::killed::Kill,
-    migration::scene::{MOVED, NEW_PORT, Scene, path, shell},
+    migration::scene::{MOVED, NEW_PORT, Scene, path},
 };
 
 const VERSION: &str = "3.6.16";

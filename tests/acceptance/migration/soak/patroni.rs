@@ -8,11 +8,12 @@ use tests::{
     Outcome,
     cluster::{Member, until, while_writing},
     page::demo_code,
+    shell,
 };
 
 use crate::{
     lifecycle::killed::Kill,
-    migration::scene::{MOVED, NEW_PORT, Scene, path, shell},
+    migration::scene::{MOVED, NEW_PORT, Scene, path},
 };
 
 const GUIDE: &str = "docs/guides/patroni.md";

@@ -2,9 +2,9 @@
 //! that is corrected.
 
 use lab::{HostSpec, Release};
-use tests::{Outcome, cluster::until};
+use tests::{Outcome, cluster::until, shell};
 
-use crate::migration::scene::{PKI, Scene, shell};
+use crate::migration::scene::{PKI, Scene};
 
 #[test]
 fn each_refusal_names_its_cause() -> Outcome {

@@ -7,6 +7,7 @@ use tests::{
     Outcome, Site,
     cluster::{Member, until, while_writing},
     random::Random,
+    shell,
 };
 
 use super::{
@@ -14,7 +15,7 @@ use super::{
     faults::{Fault, Targets},
     log::Log,
 };
-use crate::migration::scene::{MOVED, NEW_PORT, Scene, shell};
+use crate::migration::scene::{MOVED, NEW_PORT, Scene};
 
 /// Each host has an old member and gets a new one.
 const HOSTS: [usize; 3] = [0, 1, 2];

@@ -8,9 +8,10 @@ use tests::{
     Outcome, Site,
     cluster::{Member, while_writing},
     page::{code, demo_code},
+    shell,
 };
 
-use super::{RENEW, Scene, revocation::starts};
+use super::{RENEW, Scene, starts};
 use crate::{
     backups::{self, TAKE, schedule},
     lifecycle::killed::{Kill, apply_with_kills},
@@ -34,10 +35,6 @@ const COPY: &str = "/root/etcd-demo";
 
 fn site(name: &str, hosts: usize) -> Result<Site, Box<dyn Error>> {
     Site::new(name, vec![HostSpec::new(Release::Bookworm); hosts])
-}
-
-fn shell(host: &Host, script: &str) -> Result<String, Box<dyn Error>> {
-    Ok(host.root_text(&["sh", "-ec", script])?)
 }
 
 /// Reads the color from the member on `host`, with the client's files that start with `stem`.

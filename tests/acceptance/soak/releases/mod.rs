@@ -11,15 +11,17 @@ mod revocation;
 use std::{collections::BTreeSet, error::Error, fs, path::Path, process::Command};
 
 use lab::{
-    Family, Home, Host, HostSpec, Release, bucket::Bucket, platform::Architecture,
-    release::Earlier, repository,
+    Family, Home, HostSpec, Release, bucket::Bucket, platform::Architecture, release::Earlier,
+    repository,
 };
 use serde_json::Value as Json;
-use tests::{Outcome, Run, Site, cluster::while_writing, newcomer::Newcomer, page::code};
+use tests::{Outcome, Run, Site, cluster::while_writing, newcomer::Newcomer, page::code, shell};
 
 use crate::backups::{Age, TAKE, filled, found, guide};
 
 const GUIDE: &str = "docs/guides/upgrade-provider.md";
+
+const ALL_HOSTS: [usize; 4] = [1, 2, 3, 4];
 
 /// The data-safety repair of 0.2.2. The changelog lists every repair that a plan may show.
 const TMPFILES: &str = "install the tmpfiles.d rule on ";
@@ -165,9 +167,9 @@ fn check_upgrade(case: &Case) -> Outcome {
         scene.add_backups_and_client(&earlier.sources)?;
     }
     scene.upgrade_provider(case)?;
-    let upgraded = starts(&site)?;
+    let upgraded = starts(&site, &ALL_HOSTS)?;
     scene.follow("tofu plan -detailed-exitcode && tofu apply")?;
-    assert_eq!(starts(&site)?, upgraded);
+    assert_eq!(starts(&site, &ALL_HOSTS)?, upgraded);
 
     if !case.has_backups {
         scene.add_backups_and_client(&repository::root())?;
@@ -181,15 +183,15 @@ fn check_upgrade(case: &Case) -> Outcome {
     site.down()
 }
 
-/// How often each member has been started.
-fn starts(site: &Site) -> Result<Vec<usize>, Box<dyn Error>> {
-    let members = ["demo-1", "demo-2", "demo-3", "events-1"];
-    let count = |(host, member): (&Host, &str)| {
-        let script =
-            format!("systemctl is-active etcd-{member}; journalctl -o cat -u etcd-{member}");
-        Ok(host.root_text(&["sh", "-ec", &script])?.matches("\nStarting etcd-").count())
+/// How often the members on these hosts have been started. Each of them must be running.
+fn starts(site: &Site, hosts: &[usize]) -> Result<Vec<usize>, Box<dyn Error>> {
+    const MEMBERS: [&str; 4] = ["demo-1", "demo-2", "demo-3", "events-1"];
+    let count = |number: &usize| {
+        let unit = format!("etcd-{}", MEMBERS[number - 1]);
+        let script = format!("systemctl is-active {unit}; journalctl -o cat -u {unit}");
+        Ok(shell(&site.hosts()[number - 1], &script)?.matches("\nStarting etcd-").count())
     };
-    site.hosts().iter().zip(members).map(count).collect()
+    hosts.iter().map(count).collect()
 }
 
 /// The active timers, each with the number of its host.
@@ -315,7 +317,7 @@ impl<'a> Scene<'a> {
 
     /// Follows the guide, and applies the repairs. Members restart only as the plan announces.
     fn upgrade_provider(&self, case: &Case) -> Outcome {
-        let (mut expected_starts, active) = (starts(self.site)?, timers(self.site)?);
+        let (mut expected_starts, active) = (starts(self.site, &ALL_HOSTS)?, timers(self.site)?);
         assert!(!expected_starts.contains(&0));
         self.user.install()?;
         self.upgrade_modules()?;
@@ -348,7 +350,7 @@ impl<'a> Scene<'a> {
         if upgraded.text.contains(RESTART_MEMBERS) {
             expected_starts[..3].iter_mut().for_each(|starts| *starts += 1);
         }
-        assert_eq!(starts(self.site)?, expected_starts);
+        assert_eq!(starts(self.site, &ALL_HOSTS)?, expected_starts);
         assert!(timers(self.site)?.is_superset(&active));
         for host in self.site.hosts() {
             let timers = ["systemctl", "list-units", "--state=active", "compact-etcd-*.timer"];

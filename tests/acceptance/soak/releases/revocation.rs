@@ -1,12 +1,10 @@
 //! An installation of 0.7.0 gets revocation under a writer and a Patroni, while the host of a
 //! client is off, and while a second state of the same CA stays on that release.
 
-use std::error::Error;
+use lab::{Home, HostSpec, Release, release::Earlier};
+use tests::{Outcome, Site, cluster::while_writing, page::demo_code, shell};
 
-use lab::{Home, Host, HostSpec, Release, release::Earlier};
-use tests::{Outcome, Site, cluster::while_writing, page::demo_code};
-
-use super::{RENEW, RESTART_MEMBERS, Scene};
+use super::{RENEW, RESTART_MEMBERS, Scene, starts};
 use crate::soak::patroni::{self, PACKAGES, expect_progress, leadership, localize};
 
 const OVERRIDE: &str = r#"
@@ -54,10 +52,6 @@ const APPLY_AND_SHOW: &str =
 
 const FILES: &str = "/etc/etcd-client/ssl/etcd-demo";
 
-fn shell(host: &Host, script: &str) -> Result<String, Box<dyn Error>> {
-    Ok(host.root_text(&["sh", "-ec", script])?)
-}
-
 /// Whether the first member accepts the certificate `<stem>-client.crt` on the client's host.
 fn accepts(site: &Site, stem: &str) -> bool {
     let script = format!(
@@ -70,15 +64,6 @@ fn accepts(site: &Site, stem: &str) -> bool {
 
 fn renew_all(site: &Site) -> Outcome {
     site.hosts().iter().try_for_each(|host| shell(host, RENEW).map(drop))
-}
-
-/// How often each of these members has been started.
-pub(super) fn starts(site: &Site, members: &[usize]) -> Result<Vec<usize>, Box<dyn Error>> {
-    let count = |number: usize| {
-        let journal = format!("journalctl -o cat -u etcd-demo-{number}");
-        Ok(shell(&site.hosts()[number - 1], &journal)?.matches("Starting etcd-").count())
-    };
-    members.iter().copied().map(count).collect()
 }
 
 fn create(scene: &Scene<'_>, earlier: &Earlier) -> Outcome {
