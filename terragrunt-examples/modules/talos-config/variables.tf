@@ -128,6 +128,12 @@ variable "previous_outputs" {
   description = "What `tofu output -json` prints for this module's state, or {} for a new cluster. With it, an existing cluster keeps its peering and its addresses."
   type        = any
   sensitive   = true
+
+  # With settings, this is the root module, whose state lacks that output only after a failed creation.
+  validation {
+    condition     = var.settings != null || length(var.previous_outputs) == 0 || can(var.previous_outputs.machine_configurations.value)
+    error_message = "previous_outputs has no machine_configurations, so the addresses of this cluster's etcd members are unknown. With the version of this module that you last applied, export that output from the root module under the same name, apply, and pass the outputs again. If the cluster was never created, pass {}."
+  }
 }
 
 variable "mesh_interface" {

@@ -85,6 +85,14 @@ run "an_older_version_keeps_the_secrets" {
   }
 }
 
+run "outputs_without_the_configurations_are_not_taken_for_a_new_cluster" {
+  command = plan
+  variables {
+    previous_outputs = { talosconfig = { value = "context: sol" } }
+  }
+  expect_failures = [var.previous_outputs]
+}
+
 run "frr_speaks_for_the_loopback" {
   variables {
     previous_outputs = { machine_configurations = { value = { solcp00 = <<-EOF
