@@ -39,10 +39,12 @@ locals {
     addresses     = "nodes", hosts = "nodes", ca_addresses = "ca_nodes", active_node = "ca_active_node"
     recipients    = "backup.recipients", kms_key = "backup.kms_key_id", bucket = "backup.s3.bucket", endpoint = "backup.s3.endpoint"
     ca_recipients = "ca_backup.recipients", ca_kms_key = "ca_backup.kms_key_id", protected = "deletion_protection"
+    retention     = "backup.retention"
   }
   present = concat(
     keys(local.given.shared), formatlist("backup.%s", keys(local.written)), formatlist("backup.s3.%s", keys(local.bucket)),
     formatlist("ca_backup.%s", keys(local.ca_written)),
+    can(local.literal.retention) ? ["backup.retention"] : [], # Null is a setting here: it keeps all backups.
   )
   unused_helpers = [
     for name, setting in local.suggested : "common/etcd.hcl sets ${name}, which is no setting. Set ${setting}, or rename that local."

@@ -156,6 +156,34 @@ run "refuses_a_file_that_derives_its_own_settings" {
   expect_failures = [output.variables]
 }
 
+run "refuses_a_retention_beside_the_backup" {
+  command = plan
+  module {
+    source = "./etcd"
+  }
+  variables {
+    settings = { unit = "k8s", shared = merge(run.common.merged, { retention = null }) }
+  }
+  expect_failures = [output.variables]
+}
+
+run "accepts_a_retention_that_the_backup_uses" {
+  command = plan
+  module {
+    source = "./etcd"
+  }
+  variables {
+    settings = {
+      unit   = "k8s"
+      shared = merge(run.common.merged, { retention = null, backup = merge(run.common.merged.backup, { retention = null }) })
+    }
+  }
+  assert {
+    condition     = output.variables.backup.retention == null
+    error_message = jsonencode(output.variables)
+  }
+}
+
 run "refuses_to_generate_a_root_for_a_pinned_ca" {
   command = plan
   module {
