@@ -229,7 +229,12 @@ impl Bucket {
     /// An object's body and its size in bytes.
     async fn stream(&self, path: &str) -> Result<(ByteStream, u64), Error> {
         let answer = self.client.get_object().bucket(&self.name).key(path).send().await;
-        let answer = answer.map_err(|error| self.failed("reading", path, &error))?;
+        let answer = answer.map_err(|error| match self.failed("reading", path, &error) {
+            denied if denied.has_code(&["AccessDenied"]) => {
+                denied.with_note("Reading needs s3:GetObject, which a key for uploads may lack")
+            }
+            other => other,
+        })?;
         let size = u64::try_from(answer.content_length().unwrap_or_default());
         Ok((answer.body, size.unwrap_or_default()))
     }

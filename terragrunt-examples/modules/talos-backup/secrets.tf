@@ -84,7 +84,7 @@ resource "etcd_secrets_backup" "this" {
     }
     precondition {
       condition     = var.machine_secrets_version != null
-      error_message = "secrets_recipients needs machine_configuration and machine_secrets_version. In a Terragrunt tree, copy common/units from the examples."
+      error_message = "secrets_recipients needs machine_configuration and machine_secrets_version. Update a Terragrunt tree as the changelog describes."
     }
   }
 }

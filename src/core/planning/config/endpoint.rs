@@ -27,10 +27,27 @@ pub fn check_base(place: impl Into<Path>, url: &str, diagnostics: &mut Diagnosti
         Err(why) => why.to_string(),
     };
     // The user and the query may contain a secret.
-    let shown = url.rsplit('@').next().and_then(|rest| rest.split('?').next()).unwrap_or_default();
+    let shown = url.rsplit('@').next().unwrap_or_default();
+    let shown =
+        shown.split_once('?').map_or_else(|| shown.to_owned(), |(base, _)| format!("{base}?…"));
     diagnostics.error_if_configured(
         place,
         SUMMARY,
         format!("{shown:?} is not a valid URL: {why}."),
     );
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_query_is_marked_but_not_shown() {
+        let mut diagnostics = Diagnostics::default();
+        check_base(Path::NONE, "https://minio.example?token=secret", &mut diagnostics);
+        assert_eq!(
+            diagnostics.0[0].cause,
+            "\"https://minio.example?…\" is not a valid URL: it has a query or a fragment."
+        );
+    }
 }

@@ -119,6 +119,15 @@ async fn deletes_one_by_one_without_batch_deletion() {
 }
 
 #[tokio::test]
+async fn a_denied_read_names_the_permission() {
+    let cloud = Cloud::start();
+    cloud.put("k8s/a", Vec::new());
+    cloud.fail("GetObject", Fault::Error(403, "AccessDenied"));
+    let denied = open(&cloud).await.read("k8s/a", 1).await.expect_err("denied").to_string();
+    assert!(denied.contains("Reading needs s3:GetObject"), "{denied}");
+}
+
+#[tokio::test]
 async fn refuses_a_listing_or_an_object_beyond_the_limit() {
     let cloud = Cloud::start();
     let bucket = open(&cloud).await;

@@ -34,7 +34,7 @@ pub(super) fn admit(
         if let Some(owner) = &host.owner {
             if Some(owner.id.as_str()) != id {
                 let refusal = refuse_existing(desired, &node.host, diagnostics);
-                if let Some(root) = root
+                if let Some(root) = root.filter(|root| !root.is_empty())
                     && desired.restore.is_some()
                     && desired.expected_root().is_none_or(|own| own == root)
                 {

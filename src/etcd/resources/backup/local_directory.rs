@@ -42,7 +42,8 @@ pub(crate) fn check(local: &LocalDirectory) -> Diagnostics {
             )
             .hint(
                 "Set directory to an absolute path outside the cache, such as one built from \
-                 get_terragrunt_dir(), or use an s3 block.",
+                 get_terragrunt_dir(), or use an s3 block. Move existing snapshots out of the \
+                 cache to keep them.",
             );
     }
     diagnostics

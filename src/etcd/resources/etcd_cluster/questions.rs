@@ -221,7 +221,7 @@ async fn check_releases_available(
                 )
                 .with_hint(format!(
                     "Write a line with the SHA-256 that the project publishes and {file} to a \
-                     file, and set download {{ sha256sums = … }} to it."
+                     file, and set download {{ sha256sums = … }} or ETCD_DOWNLOAD_SHA256SUMS to it."
                 ));
                 diagnostics.push(error.at(Config::VERSION));
             }

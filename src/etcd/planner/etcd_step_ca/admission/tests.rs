@@ -120,3 +120,16 @@ fn a_restore_without_the_state_explains_how_to_remove_a_former_copy() {
         assert_eq!(diagnostics.0[0].hint.contains(&command), is_offered);
     }
 }
+
+#[test]
+fn a_copy_whose_root_was_not_read_is_not_offered_for_removal() {
+    let former = read(&config());
+    let mut host = host(&former);
+    host.ca.as_mut().expect("a CA").root_fingerprint.clear();
+    let restore = Some("latest".to_owned());
+    let desired = Desired { id: String::new(), restore, root_fingerprint: None, ..former };
+    let mut diagnostics = Diagnostics::default();
+    admit(&desired, &observation_of(host), None, &mut diagnostics);
+    assert_eq!(diagnostics.0[0].summary, "CA main already exists on 10.0.1.10");
+    assert!(!diagnostics.0[0].hint.contains("--forgotten"));
+}
