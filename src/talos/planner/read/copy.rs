@@ -2,7 +2,7 @@
 
 use formats::endpoint::{Endpoint, InvalidUrl};
 use model::{Attr, AttributeName, Diagnostics, Model};
-use planning::config::endpoint::check_base;
+use planning::config::endpoint::{check_base, without_secrets};
 
 use super::{
     destinations::{check_destinations, file_name, targets},
@@ -110,7 +110,7 @@ fn check_source_attributes(source: &Handle, diagnostics: &mut Diagnostics) {
     if let Some(url) = source.url.known()
         && let Err(why @ (InvalidUrl::Start | InvalidUrl::Whitespace)) = Endpoint::parse(url)
     {
-        wrong(Handle::URL, url, &format!("It is not a valid URL: {why}."));
+        wrong(Handle::URL, &without_secrets(url), &format!("It is not a valid URL: {why}."));
     }
     if let Some(oci) = source.oci.known()
         && let Some(fault) = reference::image_error(oci)
