@@ -45,6 +45,7 @@ impl Expected<'_> {
         self.install(key, to_prepare(&state, key, ""));
         self.trust_issuer(key);
         self.note(key, Note::Nothing);
+        self.reveal(key);
 
         let (owner, path) = (self.owner(), current.token_key_path(key));
         match token_key_action(&state, key) {
@@ -114,12 +115,17 @@ impl Expected<'_> {
     }
 
     pub(super) fn issue(&mut self, key: &NodeKey, role: Role) {
+        self.install_certificate(key, role);
+        self.reveal(key);
+    }
+
+    /// A running member answers again once the files for a connection to it are repaired.
+    fn reveal(&mut self, key: &NodeKey) {
         let is_hidden = self.facts.member(key).is_none()
             && self.before.unit(key).is_some_and(UnitFact::is_active)
             && matches!(self.before.standing(key), Standing::Voter(_))
             && self.before.has_data(key)
             && !can_be_queried(&self.before, key);
-        self.install_certificate(key, role);
         // etcd reads its certificates at each handshake, and its roots only when it starts.
         if is_hidden && !self.uses_next_ca() && can_be_queried(&self.state(), key) {
             self.serve(std::slice::from_ref(key));
@@ -332,8 +338,10 @@ impl Expected<'_> {
     }
 }
 
-/// Whether the helper and the member have the certificates for a connection.
+/// Whether the helper and the member have the certificates and the roots for a connection.
 fn can_be_queried(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     let is_loadable = |role| has_certificate(state, key, role, CertificateLevel::Loadable);
-    is_loadable(Role::Server) && is_loadable(Role::Client)
+    let roots = state.desired.verification_path();
+    let has_roots = |host: &HostFacts| !host.deleted.contains(&roots);
+    is_loadable(Role::Server) && is_loadable(Role::Client) && state.host(key).is_some_and(has_roots)
 }
