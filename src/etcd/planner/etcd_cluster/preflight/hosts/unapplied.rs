@@ -16,34 +16,47 @@ use crate::{
         },
         state::{cluster::ClusterState, hosts::unobserved::unobserved_hosts},
     },
+    lifecycle::machine_change::MachineChange,
     name::NodeKey,
 };
 
 /// One sentence for each unobserved host that has pending changes. Without them, an apply would
 /// appear to have completed work that it never attempted.
 pub(crate) fn not_applied(before: &Desired, state: &ClusterState<'_>) -> Vec<String> {
-    not_applied_except(before, state, &BTreeSet::new())
+    pending(state, |key| {
+        has_changes(before, state.desired, key) || has_new_machine(before, state.desired, key)
+    })
 }
 
+/// The same for a plan. The apply waits for new machines, and may create the `excepted` hosts.
 pub(crate) fn not_applied_except(
     before: &Desired,
     state: &ClusterState<'_>,
     excepted: &BTreeSet<NodeKey>,
 ) -> Vec<String> {
+    pending(state, |key| !excepted.contains(key) && has_changes(before, state.desired, key))
+}
+
+fn has_changes(before: &Desired, configured: &Desired, key: &NodeKey) -> bool {
+    !before.nodes.contains_key(key) || affects_host(before, configured, key)
+}
+
+/// Until its member is replaced, the certificates of the previous machine stay valid.
+fn has_new_machine(before: &Desired, configured: &Desired, key: &NodeKey) -> bool {
+    let nodes = before.nodes.get(key).zip(configured.nodes.get(key));
+    nodes.is_some_and(|(was, now)| MachineChange::between_nodes(was, now).is_replaced)
+}
+
+fn pending(state: &ClusterState<'_>, is_changed: impl Fn(&NodeKey) -> bool) -> Vec<String> {
     let desired = state.desired;
     // A CA rotation proceeds without these hosts, and every later plan reports what they are
     // missing.
     if desired.change.former_issuer.is_some() {
         return Vec::new();
     }
-    let is_pending = |key: &&NodeKey| {
-        state.host(key).is_none()
-            && !excepted.contains(*key)
-            && (!before.nodes.contains_key(*key) || affects_host(before, desired, key))
-    };
     state
         .nodes()
-        .filter(is_pending)
+        .filter(|key| state.host(key).is_none() && is_changed(key))
         .map(|key| {
             format!(
                 "{} could not be observed, so its changes are still pending",
@@ -151,6 +164,27 @@ mod tests {
         assert_eq!(not_applied(&before, &ClusterState::new(&before, &facts)), Vec::<String>::new());
         configured.certificate_lifetime_s += 3600;
         assert_eq!(not_applied(&before, &ClusterState::new(&configured, &facts)).len(), 2);
+    }
+
+    #[test]
+    fn a_new_machine_that_never_answers_fails_the_apply() {
+        let on = |machine: &str| {
+            desired(3).with(|next| {
+                next.nodes.get_mut(&key("2")).expect("a node").machine = Some(machine.to_owned());
+            })
+        };
+        let (configured, mut facts) = (on("vm-2"), observed(&desired(3)));
+        lose(&mut facts, "2");
+        let state = ClusterState::new(&configured, &facts);
+        let pending = "node 2 (10.0.1.12) could not be observed, so its changes are still pending";
+        assert_eq!(not_applied(&on("vm-1"), &state), [pending]);
+        assert_eq!(
+            not_applied(&desired(3), &state),
+            [""; 0],
+            "a first value may name the same one"
+        );
+        let planned = not_applied_except(&on("vm-1"), &state, &BTreeSet::new());
+        assert_eq!(planned, [""; 0], "it may still be booting");
     }
 
     #[test]
