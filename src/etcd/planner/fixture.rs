@@ -89,6 +89,7 @@ impl<D: OnHosts> Update<D> {
             refreshed: known.clone(),
             machines: Machines { known, ..Machines::default() },
             changes_settings: false,
+            may_repeat_plan: false,
         }
     }
 

@@ -13,8 +13,8 @@ use formats::{mutex::lock_ignoring_poison, pki::serial::Serial};
 use host::{HostKey, Secret, SshTarget};
 use model::Diagnostic;
 use planner::{
-    lifecycle::dead_host::Reported, observation::holdings::Holding, pki::certificate::Certificate,
-    release::checksums::Archives,
+    config::nodes::Nodes, lifecycle::dead_host::Reported, observation::holdings::Holding,
+    pki::certificate::Certificate, release::checksums::Archives,
 };
 use provisioner::token::Signer;
 use runtime::{session::Session, setup};
@@ -89,6 +89,14 @@ impl Context {
             && !self.has_refreshed.load(Ordering::Relaxed)
             && identities.iter().all(runtime::ssh::is_missing)
             && (identities.is_empty() || !self.in_state.is_empty())
+    }
+
+    /// Whether this may be the plan that Core repeats during an apply, which has credentials.
+    pub(crate) fn may_repeat_plan(&self, nodes: &Nodes) -> bool {
+        let mut targets =
+            nodes.entries.values().filter_map(|node| self.logins.known_target(node).ok());
+        !self.has_refreshed.load(Ordering::Relaxed)
+            && !targets.any(|target| self.is_preview(&target))
     }
 }
 

@@ -15,7 +15,7 @@ use crate::{
     lifecycle::{
         check::CheckStage,
         diagnosis::READY,
-        identity::{add_unknown_values_to_cause, consent_if_rebuilt},
+        identity::{add_unknown_values_to_cause, as_if_rebuilt},
         kept_hosts,
         machines::Machines,
         on_hosts::{OnHosts, OnHostsExt as _, View, check_departures, departures, titled},
@@ -41,6 +41,8 @@ pub struct Update<D: OnHosts> {
     pub machines: Machines,
     /// Whether a setting changes that affects no host, such as `deletion_protection`.
     pub changes_settings: bool,
+    /// Whether this may be the plan that Core repeats during the apply.
+    pub may_repeat_plan: bool,
 }
 
 /// How an update proceeds, which determines what its plan observes.
@@ -198,25 +200,36 @@ impl<D: OnHosts> Update<D> {
             diagnostics.push(warning);
             return Assessment::without_steps(diagnostics);
         }
-        let mut steps = forecast.steps;
+        let mut steps = self.with_shared_steps(view, forecast.steps);
         let mut consent = forecast.consent;
-        let position = if view.leaves_first() { 0 } else { steps.len() };
-        steps.splice(position..position, departures(view));
-        steps.splice(0..0, timer_helper::step(&view.desired, &view.observed));
-        let has_login_drift = !read_only::drift(&view.desired, &view.observed).is_empty();
-        steps.extend(read_only::step(&self.prior, &self.configured, has_login_drift));
+        let mut are_steps_unknown = false;
+        if !self.machines.pending.is_empty() {
+            let rebuilt = as_if_rebuilt(view, &self.machines.pending);
+            let forecast = D::forecast(&rebuilt);
+            consent.extend(forecast.consent);
+            // The first plan may have seen these machines empty, and they may be rebooting now.
+            // Core rejects steps that have become unknown, but accepts any that have become known.
+            if self.may_repeat_plan && self.machines.to_be_replaced().next().is_none() {
+                steps = self.with_shared_steps(&rebuilt, forecast.steps);
+            } else {
+                are_steps_unknown = true;
+            }
+        }
 
         let what = titled::<D>(view.desired.name().as_str());
-        let are_steps_unknown = !self.machines.pending.is_empty();
         if are_steps_unknown {
-            consent.extend(consent_if_rebuilt(view, &self.machines.pending));
             list_steps(&what, &steps, &mut diagnostics);
+        }
+        if !self.machines.pending.is_empty() {
+            let listed = if are_steps_unknown { "cannot list" } else { "lists" };
             diagnostics.warning(
                 Path::NONE,
                 format!("{what}: a machine may be replaced"),
-                "A node has a new machine, which has not been observed yet. If the apply finds an \
-                 empty machine, it installs the node there again. The plan cannot list those \
-                 steps.",
+                format!(
+                    "A node has a new machine, which has not been observed yet. If the apply finds \
+                     an empty machine, it installs the node there again. The plan {listed} those \
+                     steps."
+                ),
             );
         }
         let prior_reports = self.prior.reports.clone();
@@ -244,6 +257,16 @@ impl<D: OnHosts> Update<D> {
             are_steps_unknown,
             is_status_unknown,
         }
+    }
+
+    /// Adds the steps that all resources have in common to those of a forecast.
+    fn with_shared_steps(&self, view: &View<D>, mut steps: Vec<String>) -> Vec<String> {
+        let position = if view.leaves_first() { 0 } else { steps.len() };
+        steps.splice(position..position, departures(view));
+        steps.splice(0..0, timer_helper::step(&view.desired, &view.observed));
+        let has_login_drift = !read_only::drift(&view.desired, &view.observed).is_empty();
+        steps.extend(read_only::step(&self.prior, &self.configured, has_login_drift));
+        steps
     }
 }
 
@@ -394,6 +417,28 @@ mod tests {
         assert!(found.are_steps_unknown);
         assert_ne!(found.consent, assessed(|_| {}).consent);
         assert_eq!(summaries(&found), ["Cluster k8s: a machine may be replaced"]);
+    }
+
+    #[test]
+    fn a_repeated_plan_keeps_the_steps_of_an_empty_machine_that_no_longer_answers() {
+        let repeated = |fact: Fact<HostFacts>| {
+            assessed(|update| {
+                update.may_repeat_plan = true;
+                update.machines.probed.hosts.insert(key("2"), fact);
+                update.machines.pending = vec![key("2")];
+            })
+        };
+        let first = assessed(|update| {
+            let empty = Fact::Known(HostFacts::default());
+            update.machines.probed.hosts.insert(key("2"), empty.clone());
+            update.machines.known.replace_machine(&key("2"), empty);
+        });
+        let rebooting = repeated(Fact::Unknown("no route".to_owned()));
+        assert!(first.steps.is_some() && !rebooting.are_steps_unknown);
+        assert_eq!(rebooting.steps, first.steps);
+        assert_eq!(summaries(&rebooting), ["Cluster k8s: a machine may be replaced"]);
+        let previous = observed(&desired(3)).hosts[&key("2")].clone();
+        assert!(repeated(previous).are_steps_unknown, "Core has yet to replace the machine");
     }
 
     fn steps(steps: &[&str]) -> Vec<String> {

@@ -30,7 +30,6 @@ use model::Diagnostics;
 
 use crate::{
     config::node::NodeConfig,
-    consent::Consent,
     lifecycle::{
         leave,
         machine_change::MachineChange,
@@ -170,14 +169,15 @@ pub fn add_unknown_values_to_cause(
     diagnostics
 }
 
-/// What an apply has to disrupt if it finds these machines empty. The last plan can run while they
-/// are still booting.
-pub(crate) fn consent_if_rebuilt<D: OnHosts>(view: &View<D>, keys: &[NodeKey]) -> Consent {
+/// What an apply observes if it finds these machines empty. The last plan can run while they are
+/// still booting.
+pub(crate) fn as_if_rebuilt<D: OnHosts>(view: &View<D>, keys: &[NodeKey]) -> View<D> {
     let mut view = view.clone();
     for key in keys {
+        view.known.replace_machine(key, Fact::Known(HostFacts::default()));
         view.observed.replace_machine(key, Fact::Known(HostFacts::default()));
     }
-    D::forecast(&view).consent
+    view
 }
 
 /// Refuses to move a node to what turns out to be its own machine, after the probe of `keys` has

@@ -200,6 +200,7 @@ impl<'a, K: ResourceType> PlanRequest<'a, K> {
             configured: change.config.common().clone(),
             refreshed: known.clone(),
             changes_settings: with_settings(&change.prior, planned) != change.prior,
+            may_repeat_plan: ready(setup).is_ok_and(|context| context.may_repeat_plan(&read.nodes)),
         }
     }
 
