@@ -8,7 +8,7 @@ use crate::{
         change::Desired,
         copies::of_same_history,
         names,
-        render::{restoration::backup_in_progress, running::running_config},
+        render::{restoration::backup_in_progress, running::has_former_user},
         spec::restore::Restore,
         state::cluster::ClusterState,
     },
@@ -49,7 +49,7 @@ impl<'a> NodeRestore<'a> {
         } else {
             Previous::Nothing
         };
-        Self { key, previous, changes_user: running_config(state, key).user != state.desired.user }
+        Self { key, previous, changes_user: has_former_user(state, key) }
     }
 }
 

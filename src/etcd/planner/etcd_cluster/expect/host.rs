@@ -19,7 +19,7 @@ use crate::{
             },
             layout::{Part, TIMERS, idle_timers, layout, units, user},
             notes::Note,
-            running::running_config,
+            running::{has_former_user, running_config},
             token_key::{self, TokenKeyAction, token_key_action},
         },
         spec::trust::roots_path,
@@ -251,12 +251,16 @@ impl Expected<'_> {
 
     pub(super) fn restart(&mut self, key: &NodeKey, changes_user: bool) {
         if changes_user {
-            let located = self.facts.located(self.desired, key);
-            self.install(key, [user(self.desired)]);
-            self.install(key, ownership_transfer(&located, key));
+            self.change_user(key);
         }
         self.note(key, Note::Started);
         self.start_process(key);
+    }
+
+    fn change_user(&mut self, key: &NodeKey) {
+        let located = self.facts.located(self.desired, key);
+        self.install(key, [user(self.desired)]);
+        self.install(key, ownership_transfer(&located, key));
     }
 
     /// The member runs with the files that its host has now, and does not answer yet.
@@ -317,6 +321,9 @@ impl Expected<'_> {
         self.set_data_aside(key);
         self.install(key, data(&located, key));
         self.install(key, written(&running_config(&self.before, key), key, self.phase()));
+        if has_former_user(&self.before, key) {
+            self.change_user(key);
+        }
         self.set_enabled(key, UnitFileState::Enabled);
         self.fill_data_directory(key);
         self.note(key, self.restored());

@@ -37,6 +37,11 @@ pub(crate) fn former_user<'a>(
     (has_data && user != desired.user && !is_overridden).then_some(user)
 }
 
+/// Whether a member has yet to change to the configured user.
+pub(crate) fn has_former_user(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+    running_config(state, key).user != state.desired.user
+}
+
 /// Whether a member cannot start because its unit's user does not match the current or next owner
 /// of its data.
 pub(crate) fn has_ownership_mismatch(state: &ClusterState<'_>, key: &NodeKey) -> bool {
