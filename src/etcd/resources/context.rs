@@ -91,12 +91,19 @@ impl Context {
             && (identities.is_empty() || !self.in_state.is_empty())
     }
 
+    /// The hosts of `nodes` for which this plan is a [preview](Self::is_preview).
+    pub(crate) fn previewed_hosts(&self, nodes: &Nodes) -> Vec<String> {
+        // Resolving a target may run `ssh -G`.
+        if self.has_refreshed.load(Ordering::Relaxed) {
+            return Vec::new();
+        }
+        let targets = nodes.values().filter_map(|node| self.logins.known_target(node).ok());
+        targets.filter(|target| self.is_preview(target)).map(|target| target.host).collect()
+    }
+
     /// Whether this may be the plan that Core repeats during an apply, which has credentials.
     pub(crate) fn may_repeat_plan(&self, nodes: &Nodes) -> bool {
-        let mut targets =
-            nodes.entries.values().filter_map(|node| self.logins.known_target(node).ok());
-        !self.has_refreshed.load(Ordering::Relaxed)
-            && !targets.any(|target| self.is_preview(&target))
+        !self.has_refreshed.load(Ordering::Relaxed) && self.previewed_hosts(nodes).is_empty()
     }
 }
 

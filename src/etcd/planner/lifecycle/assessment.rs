@@ -41,7 +41,7 @@ pub struct Update<D: OnHosts> {
     pub machines: Machines,
     /// Whether a setting changes that affects no host, such as `deletion_protection`.
     pub changes_settings: bool,
-    /// Whether this may be the plan that Core repeats during the apply.
+    /// Whether machines are pending, and this may be the plan that Core repeats during the apply.
     pub may_repeat_plan: bool,
 }
 
@@ -200,38 +200,30 @@ impl<D: OnHosts> Update<D> {
             diagnostics.push(warning);
             return Assessment::without_steps(diagnostics);
         }
-        let mut steps = self.with_shared_steps(view, forecast.steps);
+        let what = titled::<D>(view.desired.name().as_str());
         let mut consent = forecast.consent;
         let mut are_steps_unknown = false;
-        if !self.machines.pending.is_empty() {
+        let steps = if self.machines.pending.is_empty() {
+            self.with_shared_steps(view, forecast.steps)
+        } else {
             let rebuilt = as_if_rebuilt(view, &self.machines.pending);
-            let forecast = D::forecast(&rebuilt);
-            consent.extend(forecast.consent);
+            let rebuilt_forecast = D::forecast(&rebuilt);
+            consent.extend(rebuilt_forecast.consent);
             // The first plan may have seen these machines empty, and they may be rebooting now.
             // Core rejects steps that have become unknown, but accepts any that have become known.
-            if self.may_repeat_plan && self.machines.to_be_replaced().next().is_none() {
-                steps = self.with_shared_steps(&rebuilt, forecast.steps);
+            are_steps_unknown =
+                !self.may_repeat_plan || self.machines.to_be_replaced().next().is_some();
+            let steps = if are_steps_unknown {
+                let known = self.with_shared_steps(view, forecast.steps);
+                list_steps(&what, &known, &mut diagnostics);
+                known
             } else {
-                are_steps_unknown = true;
-            }
-        }
+                self.with_shared_steps(&rebuilt, rebuilt_forecast.steps)
+            };
+            diagnostics.push(pending_machine_warning(&what, are_steps_unknown));
+            steps
+        };
 
-        let what = titled::<D>(view.desired.name().as_str());
-        if are_steps_unknown {
-            list_steps(&what, &steps, &mut diagnostics);
-        }
-        if !self.machines.pending.is_empty() {
-            let listed = if are_steps_unknown { "cannot list" } else { "lists" };
-            diagnostics.warning(
-                Path::NONE,
-                format!("{what}: a machine may be replaced"),
-                format!(
-                    "A node has a new machine, which has not been observed yet. If the apply finds \
-                     an empty machine, it installs the node there again. The plan {listed} those \
-                     steps."
-                ),
-            );
-        }
         let prior_reports = self.prior.reports.clone();
         let steps = Some(steps).filter(|steps| !steps.is_empty() || prior_reports.has_drift());
         // The refreshed status describes the prior configuration, even if an interrupted apply
@@ -268,6 +260,17 @@ impl<D: OnHosts> Update<D> {
         steps.extend(read_only::step(&self.prior, &self.configured, has_login_drift));
         steps
     }
+}
+
+fn pending_machine_warning(what: &str, are_steps_unknown: bool) -> Diagnostic {
+    let listed = if are_steps_unknown { "cannot list" } else { "lists" };
+    Diagnostic::warning(
+        format!("{what}: a machine may be replaced"),
+        format!(
+            "A node has a new machine, which has not been observed yet. If the apply finds an \
+             empty machine, it installs the node there again. The plan {listed} those steps."
+        ),
+    )
 }
 
 /// Unknown values keep the plan from listing its steps, so disruptive steps may run unannounced.

@@ -192,15 +192,19 @@ impl<'a, K: ResourceType> PlanRequest<'a, K> {
             refuse_wrong_keys(&context, &read.nodes, diagnostics);
         }
         let mut corrected = change.prior.clone();
+        let machines =
+            machines::observe::<K>(setup, &mut corrected, known, read, diagnostics).await;
+        let may_repeat_plan = !machines.pending.is_empty()
+            && ready(setup).is_ok_and(|context| context.may_repeat_plan(&read.nodes));
         Update {
-            machines: machines::observe::<K>(setup, &mut corrected, known, read, diagnostics).await,
+            machines,
             before: K::read(&corrected, &known_archives(setup), &mut Diagnostics::new()).desired,
             desired: read.desired.clone().ok_or_else(|| read.unknown.clone()),
             prior: change.prior.common().clone(),
             configured: change.config.common().clone(),
             refreshed: known.clone(),
             changes_settings: with_settings(&change.prior, planned) != change.prior,
-            may_repeat_plan: ready(setup).is_ok_and(|context| context.may_repeat_plan(&read.nodes)),
+            may_repeat_plan,
         }
     }
 

@@ -1,7 +1,5 @@
 //! Plans without SSH credentials, as for a pull request.
 
-use std::sync::atomic::Ordering;
-
 use model::{Diagnostics, Path};
 use planner::config::nodes::Nodes;
 
@@ -9,13 +7,7 @@ use crate::context::Context;
 
 /// Names the hosts that such a plan has not observed. The CLI merges the warnings of all resources.
 pub(super) fn warn(context: &Context, nodes: &Nodes) -> Diagnostics {
-    // Resolving a target may run `ssh -G`.
-    if context.has_refreshed.load(Ordering::Relaxed) {
-        return Diagnostics::new();
-    }
-    let targets = nodes.values().filter_map(|node| context.logins.known_target(node).ok());
-    let hosts: Vec<String> =
-        targets.filter(|target| context.is_preview(target)).map(|target| target.host).collect();
+    let hosts = context.previewed_hosts(nodes);
     let mut diagnostics = Diagnostics::new();
     if !hosts.is_empty() {
         diagnostics

@@ -24,7 +24,7 @@ use crate::{
 /// appear to have completed work that it never attempted.
 pub(crate) fn not_applied(before: &Desired, state: &ClusterState<'_>) -> Vec<String> {
     pending(state, |key| {
-        has_changes(before, state.desired, key) || has_new_machine(before, state.desired, key)
+        has_changes(before, state.desired, key) || is_machine_replaced(before, state.desired, key)
     })
 }
 
@@ -42,7 +42,7 @@ fn has_changes(before: &Desired, configured: &Desired, key: &NodeKey) -> bool {
 }
 
 /// Until its member is replaced, the certificates of the previous machine stay valid.
-fn has_new_machine(before: &Desired, configured: &Desired, key: &NodeKey) -> bool {
+fn is_machine_replaced(before: &Desired, configured: &Desired, key: &NodeKey) -> bool {
     let nodes = before.nodes.get(key).zip(configured.nodes.get(key));
     nodes.is_some_and(|(was, now)| MachineChange::between_nodes(was, now).is_replaced)
 }
