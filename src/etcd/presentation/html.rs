@@ -1,7 +1,7 @@
 //! The status report as a self-contained HTML page. `maud` escapes every value, including those
 //! that come from hosts.
 
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 use planner::{
     etcd_status::{Cluster, Fleet, Health, Timestamp},
     units::{ago, count, size},
@@ -22,7 +22,7 @@ pub fn page(fleet: &Fleet) -> String {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 title { "etcd: " (fleet.headline().as_ref().map_or("ready", |one| &one.sentence)) }
-                style { (PreEscaped(STYLESHEET)) }
+                style { (Html::from_already_escaped_const(STYLESHEET)) }
             }
             body {
                 (header(fleet))
@@ -62,7 +62,7 @@ pub fn page(fleet: &Fleet) -> String {
     document.into_string() + "\n"
 }
 
-fn header(fleet: &Fleet) -> Markup {
+fn header(fleet: &Fleet) -> Html {
     let clusters = &fleet.clusters;
     let ready = clusters.iter().filter(|cluster| cluster.health == Health::Ready).count();
     let healthy: usize = clusters.iter().map(|cluster| cluster.healthy_members).sum();
@@ -98,13 +98,13 @@ fn symbol(health: Health) -> &'static str {
     }
 }
 
-fn badge(health: Health) -> Markup {
+fn badge(health: Health) -> Html {
     html! { span class={ "health " (health) } { (symbol(health)) " " (health) } }
 }
 
 /// On a narrow screen the stylesheet turns each row into a card, and labels the cells with
 /// `data-title`.
-fn table(table: &Table) -> Markup {
+fn table(table: &Table) -> Html {
     html! {
         table {
             thead { tr { @for column in table.columns { th scope="col" { (column) } } } }
@@ -126,7 +126,7 @@ fn table(table: &Table) -> Markup {
     }
 }
 
-fn details(cluster: &Cluster, now: Timestamp) -> Markup {
+fn details(cluster: &Cluster, now: Timestamp) -> Html {
     html! {
         details open[cluster.health != Health::Ready] {
             summary {
