@@ -3,7 +3,8 @@
 
 use std::{fs, path::Path};
 
-use planner::release::version::{default_version, latest_version};
+use lab::peers::program::Program;
+use planner::release::version::latest_version;
 
 use crate::root;
 
@@ -44,5 +45,5 @@ fn the_first_examples_set_the_latest_version() {
 
 #[test]
 fn the_lab_has_the_default_version_of_the_provider() {
-    assert_eq!(lab::peers::program::DEFAULT_ETCD, default_version().to_string());
+    assert_eq!(Program::newest("etcd").expect("a module").version, latest_version().to_string());
 }

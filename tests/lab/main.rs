@@ -222,7 +222,7 @@ fn programs(home: &Home, names: &[String]) -> Outcome {
         say!("{}", program.ensure(home)?.display());
     }
     if names.is_empty() {
-        say!("{}", archive::ensure(home)?.display());
+        say!("{}", archive::ensure_all(home)?.display());
     }
     Ok(ExitCode::SUCCESS)
 }

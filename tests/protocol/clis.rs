@@ -117,10 +117,14 @@ impl Site {
     }
 }
 
-/// The lab's OpenTofu, and each available Terraform. Without Terraform, the test counts as skipped.
+/// The newest and the oldest OpenTofu, and each available Terraform. If one is missing, the test
+/// counts as skipped.
 pub(crate) fn clis() -> Result<Vec<PathBuf>, Failure> {
     let home = Home::open()?;
     let mut found = vec![Cli::Tofu.binary(&home)?];
+    if lab::peers::cli::has_oldest_tofu_or_skip() {
+        found.push(Cli::OldestTofu.binary(&home)?);
+    }
     if has_terraform_or_skip() {
         found.push(Cli::Terraform.binary(&home)?);
         found.push(Cli::NewestTerraform.binary(&home)?);

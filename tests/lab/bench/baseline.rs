@@ -10,25 +10,21 @@ use crate::command::{self, command};
 use crate::containers::{host::Host, lab::Lab};
 use crate::home::{self, Home};
 use crate::peers::prebuilt::archive_name;
-use crate::peers::program::{DEFAULT_ETCD, Program};
+use crate::peers::program::Program;
 use crate::peers::provider::{Cli, Provider};
 
 /// Time for etcd alone to become healthy; it takes about 2 s.
 const HEALTHY_WITHIN: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-fn etcd() -> Result<Program, Error> {
-    let mut programs = Program::named("etcd")?;
-    let index = programs.iter().position(|program| program.version == DEFAULT_ETCD);
-    Ok(programs.swap_remove(index.unwrap_or_default()))
-}
-
 /// The archives of etcd, step and step-ca.
 fn release_archives(archives: &Path) -> Result<[PathBuf; 3], Error> {
-    Ok([etcd()?, Program::newest("step")?, Program::newest("step-ca")?].map(|program| {
-        let release = archives.join(&program.name).join(format!("v{}", program.version));
-        release.join(archive_name(&program.name, &program.version, program.architecture))
-    }))
+    Ok([Program::newest("etcd")?, Program::newest("step")?, Program::newest("step-ca")?].map(
+        |program| {
+            let release = archives.join(&program.name).join(format!("v{}", program.version));
+            release.join(archive_name(&program.name, &program.version, program.architecture))
+        },
+    ))
 }
 
 /// Seconds in which a shell script creates a CA and a cluster on new hosts, without the election.
@@ -97,7 +93,7 @@ pub(super) fn copy(hosts: &[Host], archives: &Path) -> Result<f64, Error> {
 /// their first election, with the provider's default timeouts.
 pub(super) fn bare_etcd(home: &Home, lab: &Lab) -> Result<f64, Error> {
     let what = "etcd alone";
-    let binaries = etcd()?.ensure(home)?;
+    let binaries = Program::newest("etcd")?.ensure(home)?;
     let initial: Vec<String> = lab
         .hosts()
         .iter()

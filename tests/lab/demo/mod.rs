@@ -68,7 +68,7 @@ pub enum Error {
 /// Creates the demo, or updates an existing one.
 pub fn create(home: &Home) -> Result<(), Error> {
     start_log(home)?;
-    let programs = archive::quickstart()?;
+    let programs = archive::defaults()?;
     prerequisite::for_hosts(home)?;
     let source = Source::choose(home);
     preflight::require_space_for_demo(home, matches!(source, Source::Build))?;

@@ -66,8 +66,15 @@ pub(crate) fn is_released(program: &Program) -> bool {
     RELEASED.contains(&program.name.as_str())
 }
 
-/// Packs the archives of all versions of etcd, step and step-ca, and returns their directory.
+/// Packs the archives of all versions of etcd and of the current step and step-ca, and returns their
+/// directory.
 pub fn ensure(home: &Home) -> Result<PathBuf, Error> {
+    ensure_defaults(home)?;
+    ensure_these(home, &Program::named("etcd")?)
+}
+
+/// Also packs the versions of step and step-ca that earlier releases of the provider install.
+pub fn ensure_all(home: &Home) -> Result<PathBuf, Error> {
     for name in RELEASED {
         ensure_these(home, &Program::named(name)?)?;
     }
@@ -99,20 +106,8 @@ pub fn ensure_for_members(home: &Home, architecture: Architecture) -> Result<Pat
 }
 
 /// The binaries that a configuration without versions needs.
-fn defaults() -> Result<Vec<Program>, program::Error> {
-    let mut programs = Vec::new();
-    for name in RELEASED {
-        programs.extend(Program::for_need(name)?);
-    }
-    Ok(programs)
-}
-
-/// The binaries that the quickstart needs.
-pub(crate) fn quickstart() -> Result<Vec<Program>, program::Error> {
-    let mut programs = defaults()?;
-    programs.retain(|program| program.name != "etcd");
-    programs.push(Program::newest("etcd")?);
-    Ok(programs)
+pub(crate) fn defaults() -> Result<Vec<Program>, program::Error> {
+    RELEASED.into_iter().map(Program::newest).collect()
 }
 
 fn create(home: &Home, program: &Program) -> Result<(), Error> {

@@ -13,6 +13,9 @@ use crate::suite::note;
 /// The oldest OpenTofu or Terraform that the provider supports: major and minor version.
 const OLDEST: (u32, u32) = (1, 11);
 
+/// The oldest OpenTofu that is tested, as a package of conda-forge.
+const OLDEST_TOFU: &str = "opentofu=1.11.5";
+
 /// The newest Terraform that is tested, as a package of conda-forge.
 const NEWEST_TERRAFORM: &str = "terraform=1.15.5";
 
@@ -21,36 +24,41 @@ const NEWEST_TERRAFORM: &str = "terraform=1.15.5";
 pub enum Cli {
     /// OpenTofu, installed by the lab.
     Tofu,
+    /// The oldest supported OpenTofu. The lab needs micromamba to install it.
+    OldestTofu,
     /// Terraform from the PATH, or else [`Self::NewestTerraform`].
     Terraform,
     /// Terraform, installed by the lab if the machine has micromamba, or else from the PATH.
     NewestTerraform,
     /// Terragrunt, installed by the lab. It runs the lab's OpenTofu.
     Terragrunt,
+    /// The oldest Terragrunt that the examples accept.
+    OldestTerragrunt,
 }
 
 impl Cli {
     /// The name of its binary.
     pub fn name(self) -> &'static str {
         match self {
-            Self::Tofu => "tofu",
+            Self::Tofu | Self::OldestTofu => "tofu",
             Self::Terraform | Self::NewestTerraform => "terraform",
-            Self::Terragrunt => "terragrunt",
+            Self::Terragrunt | Self::OldestTerragrunt => "terragrunt",
         }
     }
 
     /// Its binary, which is installed first if necessary.
     pub fn binary(self, home: &Home) -> Result<PathBuf, program::Error> {
         let name = self.name();
+        let from_conda_forge = |package| {
+            let installed = program::from_conda_forge(home, package, &[name])?;
+            Ok(installed.map_or_else(|| on_path(name), |directory| directory.join(name)))
+        };
         match self {
             Self::Terraform if self.is_on_path() => Ok(on_path(name)),
-            Self::Terraform | Self::NewestTerraform => {
-                let installed = program::from_conda_forge(home, NEWEST_TERRAFORM, &[name])?;
-                Ok(installed.map_or_else(|| on_path(name), |directory| directory.join(name)))
-            }
-            Self::Tofu | Self::Terragrunt => {
-                Ok(Program::newest(name)?.ensure_any(home)?.join(name))
-            }
+            Self::Terraform | Self::NewestTerraform => from_conda_forge(NEWEST_TERRAFORM),
+            Self::OldestTofu => from_conda_forge(OLDEST_TOFU),
+            Self::Tofu | Self::Terragrunt => Ok(Program::newest(name)?.ensure(home)?.join(name)),
+            Self::OldestTerragrunt => Ok(Program::oldest(name)?.ensure(home)?.join(name)),
         }
     }
 
@@ -99,9 +107,18 @@ pub fn has_terraform_or_skip() -> bool {
 /// Whether [`Cli::NewestTerraform`] is the version that the lab installs. If not, the test is
 /// counted as skipped.
 pub fn has_newest_terraform_or_skip() -> bool {
+    can_install_or_skip(NEWEST_TERRAFORM)
+}
+
+/// Whether the lab can install [`Cli::OldestTofu`]. If not, the test is counted as skipped.
+pub fn has_oldest_tofu_or_skip() -> bool {
+    can_install_or_skip(OLDEST_TOFU)
+}
+
+fn can_install_or_skip(package: &str) -> bool {
     let is_available = prerequisite::is_there("micromamba");
     if !is_available {
-        note::skip(&format!("installing {NEWEST_TERRAFORM} needs micromamba"));
+        note::skip(&format!("installing {package} needs micromamba"));
     }
     is_available
 }

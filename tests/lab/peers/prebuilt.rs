@@ -30,10 +30,10 @@ pub enum Error {
     #[error("failed to read or write {}: {source}", path.display())]
     File { path: PathBuf, source: io::Error },
     /// The archive is not the published one.
-    #[error("the SHA-256 of {archive} is {actual}, which is not its pinned checksum")]
+    #[error("the SHA-256 of {archive} is {actual}, which is not its published checksum")]
     Checksum { archive: String, actual: String },
-    #[error("no checksum is pinned for {0}")]
-    NotPinned(String),
+    #[error("no checksum is pinned or published for {0}")]
+    NoChecksum(String),
 }
 
 /// A release archive on GitHub.
@@ -42,6 +42,8 @@ pub(crate) struct Download {
     /// The URL of the release's files.
     base: String,
     archive: String,
+    /// The release's checksum file, if the project publishes one.
+    checksums: Option<String>,
     binaries: &'static [&'static str],
 }
 
@@ -66,9 +68,16 @@ impl Download {
             "versitygw" => ("versity/versitygw", &["versitygw"]),
             _ => return None,
         };
+        let checksums = match name {
+            "age" => None,
+            "etcd" => Some("SHA256SUMS".to_owned()),
+            "tofu" => Some(format!("tofu_{version}_SHA256SUMS")),
+            _ => Some("checksums.txt".to_owned()),
+        };
         Some(Self {
             base: format!("{origin}/{project}/releases/download/v{version}"),
             archive: archive_name(name, version, architecture),
+            checksums,
             binaries,
         })
     }
@@ -76,18 +85,32 @@ impl Download {
     /// Downloads and verifies the archive into `directory`, and extracts its binaries into
     /// `directory/bin`.
     pub(crate) fn fetch(&self, directory: &Path) -> Result<(), Error> {
-        self.fetch_verified(&self.pinned_sha256()?, directory)
+        let sha256 = match self.pinned_sha256()? {
+            Some(pinned) => pinned,
+            None => self.published_sha256(directory)?,
+        };
+        self.fetch_verified(&sha256, directory)
     }
 
-    fn pinned_sha256(&self) -> Result<String, Error> {
+    fn pinned_sha256(&self) -> Result<Option<String>, Error> {
         for file in PINNED {
             let path = repository::root().join(file);
             let checksums = fs::read_to_string(&path).map_err(failed(&path))?;
             if let Some(sha256) = listed_sha256(&checksums, &self.archive) {
-                return Ok(sha256.to_owned());
+                return Ok(Some(sha256.to_owned()));
             }
         }
-        Err(Error::NotPinned(self.archive.clone()))
+        Ok(None)
+    }
+
+    /// The checksum in the release's own file, which the provider also accepts without a pin.
+    fn published_sha256(&self, directory: &Path) -> Result<String, Error> {
+        let missing = || Error::NoChecksum(self.archive.clone());
+        let name = self.checksums.as_ref().ok_or_else(missing)?;
+        let path = directory.join(name);
+        download(&self.base, name, &path)?;
+        let checksums = fs::read_to_string(&path).map_err(failed(&path))?;
+        listed_sha256(&checksums, &self.archive).map(str::to_owned).ok_or_else(missing)
     }
 
     fn fetch_verified(&self, sha256: &str, directory: &Path) -> Result<(), Error> {
@@ -227,34 +250,33 @@ mod tests {
     #[ignore = "needs curl; runs in `cargo lab test`"]
     fn rejects_an_archive_that_is_not_the_published_one() {
         let origin = tempfile::tempdir().expect("a directory");
-        let fetch = |version| {
-            let (download, _) = publish(origin.path(), "tofu", version, &["tofu"]);
-            download.fetch(origin.path())
+        let origin = origin.path();
+        let fetch = |version, listed: Option<&str>| {
+            let (download, sha256) =
+                publish(origin, "etcd", version, &["etcd", "etcdctl", "etcdutl"]);
+            let release = Path::new(download.base.trim_prefix("file://"));
+            let line = format!("{}  {}\n", listed.unwrap_or(&sha256), download.archive);
+            fs::write(release.join("SHA256SUMS"), line).expect("a checksum file");
+            download.fetch(origin)
         };
-        assert!(matches!(fetch("1.12.6"), Err(Error::Checksum { .. })));
-        assert!(matches!(fetch("1.0.0"), Err(Error::NotPinned(_))));
+        // A pin overrides the release's own file.
+        assert!(matches!(fetch("3.7.5", None), Err(Error::Checksum { .. })));
+        assert!(matches!(fetch("3.0.0", Some("0123")), Err(Error::Checksum { .. })));
+        fetch("3.0.0", None).expect("the published archive");
     }
 
     #[test]
-    fn every_peer_of_the_first_tier_has_a_pinned_download() {
+    fn every_peer_of_the_first_tier_has_a_verified_download() {
         let table = Table::read().expect("the table");
         let rows = table.0.values().filter(|row| row.tier == Tier::First);
         let needs: Vec<&String> = rows.flat_map(|row| &row.needs).collect();
-        let mut unpinned = Vec::new();
-        for program in Program::all().expect("the programs") {
-            if !needs.contains(&&program.name) {
-                continue;
-            }
+        for program in needs.iter().flat_map(|need| Program::for_need(need).expect("programs")) {
             for architecture in Architecture::ALL {
                 let download = Download::at(GITHUB, &program.name, &program.version, architecture);
                 let download = download.expect("a download");
-                if download.pinned_sha256().is_err() {
-                    unpinned.push(download.archive);
-                }
+                let pinned = download.pinned_sha256().expect("the pins");
+                assert!(pinned.is_some() || download.checksums.is_some(), "{}", download.archive);
             }
         }
-        // No two independent sources have these checksums.
-        let known = ["etcd-v3.5.35-linux-arm64.tar.gz", "etcd-v3.6.16-linux-arm64.tar.gz"];
-        assert_eq!(unpinned, known);
     }
 }

@@ -22,11 +22,6 @@ use crate::repository;
 use crate::rootless;
 use crate::suite::note;
 
-/// The etcd version of a configuration that sets none.
-pub const DEFAULT_ETCD: &str = "3.5.35";
-/// The need of a test for the other versions of etcd, which the first tier does not install.
-const OTHER_ETCD_VERSIONS: &str = "etcd-versions";
-
 /// A binary could not be built or found.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -65,11 +60,13 @@ pub struct Program {
     pub version: String,
     /// The architecture of its binaries. The default is that of this machine.
     pub architecture: Architecture,
+    /// What `tests/tiers.tsv` calls it: its name, or `<name>-versions` if a newer version exists.
+    need: String,
     module: PathBuf,
 }
 
 impl Program {
-    /// All modules of this checkout, sorted by name, then by version as text.
+    /// All modules of this checkout, sorted by name, then by version.
     pub fn all() -> Result<Vec<Self>, Error> {
         let directory = repository::root().join("tests/lab/programs");
         let failed = |source| Error::File { path: directory.clone(), source };
@@ -82,12 +79,16 @@ impl Program {
                     name: name.to_owned(),
                     version: version.to_owned(),
                     architecture: Architecture::NATIVE,
+                    need: format!("{name}-versions"),
                     module,
                 });
             }
         }
-        programs
-            .sort_by(|one, other| (&one.name, &one.version).cmp(&(&other.name, &other.version)));
+        programs.sort_by_key(|program| (program.name.clone(), program.version_numbers()));
+        for versions in programs.chunk_by_mut(|one, other| one.name == other.name) {
+            let newest = versions.last_mut().expect("a chunk is not empty");
+            newest.need.clone_from(&newest.name);
+        }
         Ok(programs)
     }
 
@@ -105,22 +106,23 @@ impl Program {
     /// The modules that a need in `tests/tiers.tsv` stands for. Empty if it is not a program.
     pub(crate) fn for_need(need: &str) -> Result<Vec<Self>, Error> {
         let mut programs = Self::all()?;
-        programs.retain(|program| program.need() == need);
+        programs.retain(|program| program.need == need);
         Ok(programs)
     }
 
-    fn need(&self) -> &str {
-        if self.name == "etcd" && self.version != DEFAULT_ETCD {
-            OTHER_ETCD_VERSIONS
-        } else {
-            &self.name
-        }
+    fn version_numbers(&self) -> Vec<u64> {
+        self.version.split('.').filter_map(|number| number.parse().ok()).collect()
     }
 
     /// The newest version of the module `name`.
     pub fn newest(name: &str) -> Result<Self, Error> {
         let newest = Self::named(name)?.pop();
         Ok(newest.expect("a named program has at least one version"))
+    }
+
+    /// The oldest version of the module `name`.
+    pub fn oldest(name: &str) -> Result<Self, Error> {
+        Ok(Self::named(name)?.remove(0))
     }
 
     /// The output directory, named by a hash of the sources. It may not exist yet.
@@ -142,7 +144,7 @@ impl Program {
     /// The directory of the binaries of exactly this version, which are installed first if
     /// necessary.
     pub fn ensure(&self, home: &Home) -> Result<PathBuf, Error> {
-        note::needs(self.need());
+        note::needs(&self.need);
         let directory = self.directory(home)?;
         if let Err(missing) = self.download(home)? {
             self.build_all(home, &directory, missing)?;
@@ -155,7 +157,7 @@ impl Program {
         let Some(package) = self.beside("conda-forge")? else {
             return self.ensure(home);
         };
-        note::needs(self.need());
+        note::needs(&self.need);
         let (package, exact) = (package.trim(), self.directory(home)?);
         let substitute = conda_forge_directory(home, package);
         if let Some(installed) = [&exact, &substitute].into_iter().find(|path| path.is_dir()) {
@@ -375,14 +377,14 @@ mod tests {
     }
 
     #[test]
-    fn only_the_default_version_of_etcd_is_installed_for_the_need_etcd() {
+    fn only_the_newest_version_of_etcd_is_installed_for_the_need_etcd() {
         let versions = |need| -> Vec<String> {
             let programs = Program::for_need(need).expect("the modules");
             programs.into_iter().map(|program| program.version).collect()
         };
-        assert_eq!(versions("etcd"), [DEFAULT_ETCD]);
+        assert_eq!(versions("etcd"), [Program::newest("etcd").expect("a module").version]);
         let all = Program::named("etcd").expect("the modules");
-        assert_eq!(versions(OTHER_ETCD_VERSIONS).len(), all.len() - 1);
+        assert_eq!(versions("etcd-versions").len(), all.len() - 1);
         assert_eq!(versions("sshd"), [""; 0]);
     }
 

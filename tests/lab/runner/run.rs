@@ -12,7 +12,7 @@ use crate::command;
 use crate::containers::lab;
 use crate::home::{self, Home};
 use crate::mutex::lock_ignoring_poison;
-use crate::peers::program::{self, Program};
+use crate::peers::program;
 use crate::peers::provider::{self, Provider};
 use crate::prerequisite;
 use crate::progress;
@@ -359,8 +359,6 @@ impl Run<'_> {
         }
         self.order.sort(&mut tests, Test::name);
         let provider = if self.selection.journal.is_some() {
-            // A recorded run uses exactly the pinned version.
-            Program::newest("tofu")?.ensure(home)?;
             Provider::released(home)?
         } else {
             Provider::install(home, &built.provider, &built.helper)?
