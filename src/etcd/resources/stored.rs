@@ -25,6 +25,12 @@ pub(crate) fn arguments(stored: &Json, ty: &Type) -> Result<Value, String> {
     json::from_json(&stored, ty)
 }
 
+/// Whether the stored `cluster` output lacks the ID and the certificate names, as in the earliest
+/// states. The next refresh adds them.
+pub(crate) fn lacks_certificate_names(state: &Config) -> bool {
+    state.cluster.known().is_some_and(|handle| handle.id.is_null())
+}
+
 #[cfg(test)]
 mod tests {
     use model::Model as _;

@@ -59,11 +59,9 @@ pub(super) async fn fact(root: &Root, query: &CaQuery) -> Result<CaFact, Failed>
     fact.request_der = x509::first_in_pem(&request).unwrap_or_default();
     fact.lacks_register = !place.join(ca::REGISTER).exists();
     fact.consumers = Register::load(&place)?.all();
-    fact.renew_endpoint_users = ca::renew_endpoint_users(&place)?;
     match Configuration::load(&place) {
         Ok(configuration) => {
-            fact.has_outdated_provisioners =
-                configuration.has_outdated_provisioners(!fact.renew_endpoint_users.is_empty());
+            fact.has_outdated_provisioners = configuration.has_outdated_provisioners();
             fact.lacks_name = !configuration.has_reserved_name();
             fact.provisioners = configuration.provisioners();
         }

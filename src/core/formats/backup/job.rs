@@ -11,7 +11,7 @@ use crate::{
     name::{Name, NodeKey},
 };
 
-/// The newest job format that this version reads. See [`Job::required_format`].
+/// The format of the jobs that this version writes. It also reads all earlier ones.
 pub const FORMAT: u32 = 3;
 
 /// One host's configuration for backing up one cluster. It contains no secrets.
@@ -49,7 +49,7 @@ pub struct Job {
     /// Whether this host deletes expired backups from the bucket.
     pub cleans_bucket: bool,
     /// Like `cleans_bucket`, unless the bucket has backups of this schedule from before this time,
-    /// in Unix seconds. An earlier helper ignores it, and deletes nothing.
+    /// in Unix seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cleans_new_bucket_since_s: Option<i64>,
     /// Backups from before this time are kept for at least [`Retention::DEFAULT_DAYS`], because no
@@ -106,19 +106,6 @@ impl Job {
     /// Whether this host is responsible for the bucket's expired backups.
     pub fn prunes_bucket(&self) -> bool {
         self.cleans_bucket || self.cleans_new_bucket_since_s.is_some()
-    }
-
-    /// The oldest format that describes this job. A helper ignores fields that it does not know,
-    /// and one without tiers or deltas would delete the backups that they keep.
-    pub fn required_format(&self) -> u32 {
-        let has_passphrase = matches!(self.encryption, Encryption::Passphrase(_));
-        if self.talos.is_some() {
-            3
-        } else if has_passphrase || !self.retention.tiers.is_empty() || self.deltas.is_some() {
-            2
-        } else {
-            1
-        }
     }
 
     /// SHA-256 of the settings that only a successful backup can verify: destinations, keys,

@@ -394,7 +394,6 @@ impl Sent for proto::EtcdAlarm {
 impl Sent for proto::CaFact {
     fn make_printable(&mut self) {
         self.root_trial_error.make_printable();
-        self.renew_endpoint_users.make_printable();
         self.directory.make_printable();
         self.root_fingerprint.make_printable();
         self.error.make_printable();

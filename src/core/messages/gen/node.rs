@@ -1685,12 +1685,9 @@ pub struct CaFact {
     /// The error of a test signature with the root key; empty on success, and unset if it is offline.
     #[prost(string, optional, tag = "64")]
     pub root_trial_error: ::core::option::Option<::prost::alloc::string::String>,
-    /// Whether ca.json lacks a provisioner for renewals, or does not match `renew_endpoint_users`.
+    /// Whether ca.json lacks a provisioner for renewals, or allows /renew.
     #[prost(bool, tag = "65")]
     pub has_outdated_provisioners: bool,
-    /// The consumers whose timers may still need /renew, which changes the serial number.
-    #[prost(string, repeated, tag = "66")]
-    pub renew_endpoint_users: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(string, tag = "1")]
     pub directory: ::prost::alloc::string::String,
     #[prost(bool, tag = "2")]
@@ -2961,19 +2958,6 @@ pub struct EnterConsumerRequest {
     pub ca_directory: ::prost::alloc::string::String,
     #[prost(message, optional, tag = "2")]
     pub consumer: ::core::option::Option<Consumer>,
-    /// If set, only this is recorded about the consumer.
-    #[prost(message, optional, tag = "3")]
-    pub renew_endpoint: ::core::option::Option<RenewEndpointUse>,
-}
-/// Whether timers need step-ca's /renew, which is disabled once none does.
-#[allow(clippy::all)]
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct RenewEndpointUse {
-    /// The name of a client certificate of the consumer, or empty for its members.
-    #[prost(string, tag = "1")]
-    pub client: ::prost::alloc::string::String,
-    #[prost(bool, tag = "2")]
-    pub is_needed: bool,
 }
 #[allow(clippy::all)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

@@ -1,5 +1,4 @@
-//! Validates URLs. Earlier releases accepted many that are wrong, so most of these diagnostics are
-//! errors only if the value is new.
+//! Validates URLs.
 
 use formats::{
     endpoint::{Endpoint, InvalidUrl},

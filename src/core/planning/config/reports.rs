@@ -18,8 +18,7 @@ pub struct Reports {
     /// change. Each step starts with the number of its change, which counts from the creation.
     #[tf(computed)]
     pub change_plan: List<String>,
-    /// `ready`, or a short description of what is wrong. It starts with `incomplete` if the
-    /// recovery of a cluster has failed.
+    /// `ready`, or a short description of what is wrong.
     #[tf(computed)]
     pub status: Attr<String>,
 }

@@ -11,8 +11,8 @@ use super::{
 };
 use crate::{
     backup::{
-        Compression, DIRECTORIES, Encryption, Job, Member, Retention, SNAPSHOT_NAME, Tiers,
-        delta::progress_file, job_file, record_file, secrets_file,
+        Compression, DIRECTORIES, Encryption, JOB_FORMAT, Job, Member, Retention, SNAPSHOT_NAME,
+        Tiers, delta::progress_file, job_file, record_file, secrets_file,
     },
     etcd_cluster::{names::HOME, spec::server_name},
     host::{
@@ -79,7 +79,7 @@ pub fn timers(desired: &Desired, key: &NodeKey) -> Vec<String> {
 pub(super) fn job(desired: &Desired, key: &NodeKey) -> Option<Job> {
     let order = desired.nodes.keys().position(|node| node == key)?;
     let prunes = desired.retention_node.as_ref() == Some(key);
-    Some(with_format(Job {
+    Some(Job {
         name: desired.name.clone(),
         order: u32::try_from(order).unwrap_or(u32::MAX),
         s3: desired.s3.clone(),
@@ -93,11 +93,7 @@ pub(super) fn job(desired: &Desired, key: &NodeKey) -> Option<Job> {
         rehearsal_days: rehearsal_days(desired, key),
         deltas: desired.deltas,
         ..once(&desired.cluster, key, desired.encryption.clone(), desired.compression)?
-    }))
-}
-
-fn with_format(job: Job) -> Job {
-    Job { format: job.required_format(), ..job }
+    })
 }
 
 /// The calendar expression of the restore test, if this node runs it.
@@ -136,8 +132,8 @@ pub fn once(
         .members
         .iter()
         .map(|(node, member)| Member { node: node.clone(), url: member.url.clone() });
-    Some(with_format(Job {
-        format: 0,
+    Some(Job {
+        format: JOB_FORMAT,
         name: Name::parse(SNAPSHOT_NAME).expect("a name"),
         cluster: cluster.name.clone(),
         cluster_id: cluster.id.clone(),
@@ -167,7 +163,7 @@ pub fn once(
         talos: cluster.talos.clone(),
         rehearsal_days: None,
         deltas: None,
-    }))
+    })
 }
 
 /// The job file and the units. They contain no secrets.
@@ -261,8 +257,7 @@ pub(super) fn layout(desired: &Desired, key: &NodeKey) -> Layout<Part> {
     layout.observe(super::placement::evidence(desired, key));
     let secrets = Entry::at(secrets_file(name)).rule(Rule::Intact).mode(0o400).or_stricter(0);
     layout.add(Part::Secrets, [secrets]);
-    layout
-        .add(Part::Support, [read_by_root(schedule_metrics(desired)).rule(Rule::IntactIfCreated)]);
+    layout.add(Part::Support, [read_by_root(schedule_metrics(desired))]);
     layout.read(desired.deltas.map(|_| progress_file(name)));
 
     if let Some(path) = &desired.directory {
@@ -291,9 +286,8 @@ pub fn queries(desired: &Desired, key: &NodeKey) -> Vec<Query> {
     layout(desired, key).queries()
 }
 
-/// The interval by which alerts judge the age of backups. It is not among the [`files`], because
-/// earlier releases did not write it, and the repair of their helper adds it.
-pub(super) fn schedule_metrics(desired: &Desired) -> RenderedFile {
+/// The interval by which alerts judge the age of backups.
+fn schedule_metrics(desired: &Desired) -> RenderedFile {
     let mut gauges = Gauges::default();
     let cluster = ("cluster", desired.cluster.name.as_str());
     let schedule = ("schedule", desired.name.as_str());

@@ -9,14 +9,13 @@ use super::{
     checks::{View, check},
     desired::Desired,
     diagnose::diagnose,
-    install::schedule_metrics,
     needs::Needs,
     plan::{announce_creation, plan},
 };
 use crate::{
     backup::{delta::progress_file, record_file},
     config::node::Node,
-    host::rendered_file::{RenderedFile, sha256},
+    host::rendered_file::sha256,
     lifecycle::{
         check::CheckStage,
         diagnosis::Diagnosis,
@@ -25,7 +24,7 @@ use crate::{
         unchecked, volatile_facts,
     },
     name::{Name, NodeKey},
-    observation::{facts::HostFacts, observed::Observed},
+    observation::observed::Observed,
 };
 
 impl OnHosts for Desired {
@@ -97,12 +96,6 @@ impl OnHosts for Desired {
 
     fn diagnose(&self, observed: &Observed) -> Diagnosis {
         diagnose(self, observed)
-    }
-
-    fn upgraded_file(&self, _key: &NodeKey, host: &HostFacts) -> Option<RenderedFile> {
-        Some(schedule_metrics(self)).filter(|file| {
-            !host.files.contains_key(&file.path) && !host.deleted.contains(&file.path)
-        })
     }
 
     fn is_same(&self, now: &Observed, before: &Observed) -> bool {

@@ -13,7 +13,7 @@ use crate::{
     },
     name::NodeKey,
     observation::{facts::HostFacts, observed::Observed},
-    pki::renewal::renewal_failure_drift,
+    pki::renewal::{outdated_timer, renewal_failure_drift},
     problem::{Action, Problem, ProblemKind},
 };
 
@@ -46,6 +46,7 @@ pub(super) fn diagnose(desired: &Desired, observed: &Observed) -> Diagnosis {
         let sentence = "a certificate that no node has any more is not revoked".to_owned();
         problems.push(Problem::drift(ProblemKind::Drift, sentence));
     }
+    problems.extend(outdated_timer(&desired.issuer, desired.has_timers));
     Diagnosis::new(problems, status(&invalid, &unobserved))
 }
 

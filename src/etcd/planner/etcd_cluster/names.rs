@@ -44,11 +44,6 @@ pub(crate) fn proxy_unit(cluster: &Name, key: &NodeKey) -> String {
     format!("peer-proxy-{}", unit(cluster, key))
 }
 
-/// Where a restore without a staging directory has left its snapshot.
-pub(crate) fn restored(cluster: &Name, key: &NodeKey) -> String {
-    format!("{HOME}/restore-{}.db", member(cluster, key))
-}
-
 /// The path of the users and roles that a restore keeps.
 pub(crate) fn restored_rules(cluster: &Name, key: &NodeKey) -> String {
     format!("{HOME}/restore-{}.rules", member(cluster, key))

@@ -12,7 +12,6 @@ use crate::{
         copies::has_unmanaged_data,
         diagnose::diagnose,
         forecast::forecast,
-        names,
         phases::{members::bootstrap::announce_creation, transitions::move_nodes},
         preflight::{
             View, check,
@@ -29,7 +28,6 @@ use crate::{
         steady::is_same,
         takeover,
     },
-    host::{loaded, rendered_file::RenderedFile},
     lifecycle::{
         check::CheckStage,
         diagnosis::Diagnosis,
@@ -168,10 +166,6 @@ impl OnHosts for Desired {
     fn diagnose(&self, observed: &Observed) -> Diagnosis {
         let has_surviving_data = has_unmanaged_data(self, observed);
         Diagnosis { has_surviving_data, ..diagnose(&ClusterState::new(self, observed)) }
-    }
-
-    fn upgraded_file(&self, key: &NodeKey, host: &HostFacts) -> Option<RenderedFile> {
-        loaded::upgraded_unit(&names::unit(&self.name, key), host)
     }
 
     fn is_same(&self, now: &Observed, before: &Observed) -> bool {

@@ -133,7 +133,6 @@ fn other_than_drift(desired: &Desired, observed: &Observed) -> Vec<Problem> {
         .map(Expiry::problem)
         .chain(unreachable)
         .chain(damaged_root_key(desired, observed))
-        .chain(unrestricted_renewal(desired, observed))
         .collect()
 }
 
@@ -144,19 +143,6 @@ fn damaged_root_key(desired: &Desired, observed: &Observed) -> Option<Problem> {
     let text = format!("the root key on {} is damaged", desired.label(key));
     let detail = format!("The CA still signs, but cannot renew its intermediate: {why}.");
     Some(Problem::new(ProblemKind::RootKeyDamaged, text).detail(detail))
-}
-
-fn unrestricted_renewal(desired: &Desired, observed: &Observed) -> Option<Problem> {
-    let ca = observed.host(&desired.active)?.ca.as_ref()?;
-    let users = &ca.renew_endpoint_users;
-    (!users.is_empty() && !ca.has_outdated_provisioners).then(|| {
-        let text = format!(
-            "a withdrawn certificate of an earlier release can be renewed, because these may still \
-             have such certificates: {}",
-            users.join(", ")
-        );
-        Problem::new(ProblemKind::RenewalUnrestricted, text)
-    })
 }
 
 /// The CA is not known to sign.

@@ -391,7 +391,7 @@ fn unit_file(
     } else if names::is_occupied(names::LINK, host) && names::starts(instance, host, names::LINK) {
         let path = unit_path(&name);
         Cause::Drift(format!("{path} starts {}, which another tool installed", names::LINK))
-    } else if host.timer_helper == Some(false) && loaded::upgraded_unit(&name, host).is_none() {
+    } else if host.timer_helper == Some(false) {
         Cause::Drift(format!("{TIMER_HELPER}, which {name} runs, is missing or does not start"))
     } else {
         return;

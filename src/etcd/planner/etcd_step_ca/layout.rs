@@ -34,8 +34,7 @@ pub fn layout(desired: &Desired, link: &str) -> Layout<Part> {
     }
     layout.add(Part::Binaries, [Entry::at(STEP_LINK).rule(Rule::NotDeleted)]);
 
-    // An upgrade of the provider must not restart step-ca, so an older unit is accepted.
-    let unit = Entry::file(render::starting(desired, link)).rule(Rule::Intact).or_stricter(0);
+    let unit = Entry::file(render::starting(desired, link)).or_stricter(0);
     layout.add(Part::Unit, [Entry::timer_helper(), unit.with_content()]);
     layout.observe([root_path(&desired.name)]);
 

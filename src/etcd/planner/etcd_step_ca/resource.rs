@@ -10,7 +10,7 @@ use super::{
     copies,
     desired::{Desired, View},
     diagnose::diagnose,
-    machine, names,
+    machine,
     origin_checks::Answers,
     plan::{announce_standby, plan},
     step::Step,
@@ -18,7 +18,6 @@ use super::{
 };
 use crate::{
     config::node::Node,
-    host::{loaded, rendered_file::RenderedFile},
     lifecycle::{
         check::{self, CheckStage},
         diagnosis::Diagnosis,
@@ -187,10 +186,6 @@ impl OnHosts for Desired {
 
     fn diagnose(&self, observed: &Observed) -> Diagnosis {
         diagnose(self, observed)
-    }
-
-    fn upgraded_file(&self, _key: &NodeKey, host: &HostFacts) -> Option<RenderedFile> {
-        loaded::upgraded_unit(&names::unit(self.instance.as_ref()), host)
     }
 
     fn is_same(&self, now: &Observed, before: &Observed) -> bool {

@@ -6,11 +6,11 @@
 
 use formats::etcd::member::TIMER_HELPER;
 
-use super::rendered_file::{RenderedFile, unit_path};
+use super::rendered_file::RenderedFile;
 use crate::observation::facts::HostFacts;
 
 /// `-` keeps a failure from failing the start, and `+` runs it as root.
-fn recorder() -> String {
+pub(crate) fn recorder() -> String {
     format!("-+{TIMER_HELPER} record-start %n")
 }
 
@@ -18,14 +18,6 @@ fn recorder() -> String {
 pub(crate) fn with_recorder(unit: &str) -> String {
     unit.replace("\nExecStart=", &format!("\nExecStartPre={}\nExecStart=", recorder()))
         .replace("\nExecReload=", &format!("\nExecReload={}\nExecReload=", recorder()))
-}
-
-/// The unit of an earlier release with the recorder added. Nothing else in it changes, so that this
-/// needs no restart and anticipates no other step.
-pub(crate) fn upgraded_unit(name: &str, host: &HostFacts) -> Option<RenderedFile> {
-    let file = host.files.get(&unit_path(name)).filter(|file| !file.is_edited())?;
-    let text = file.content.as_ref().filter(|text| !text.contains(&recorder()))?;
-    Some(RenderedFile::unit(name, with_recorder(text)))
 }
 
 /// Why a running service must be restarted. It reads `paths` only at its start, and the plan

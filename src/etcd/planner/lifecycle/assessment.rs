@@ -255,7 +255,7 @@ impl<D: OnHosts> Update<D> {
     fn with_shared_steps(&self, view: &View<D>, mut steps: Vec<String>) -> Vec<String> {
         let position = if view.leaves_first() { 0 } else { steps.len() };
         steps.splice(position..position, departures(view));
-        steps.splice(0..0, timer_helper::step(&view.desired, &view.observed));
+        steps.splice(0..0, timer_helper::step(&view.observed));
         let has_login_drift = !read_only::drift(&view.desired, &view.observed).is_empty();
         steps.extend(read_only::step(&self.prior, &self.configured, has_login_drift));
         steps
@@ -292,7 +292,7 @@ fn previous_hosts_warning<D: OnHosts>(desired: &D) -> Diagnostic {
     Diagnostic::warning(
         format!("{}: the previous hosts must stay off", titled::<D>(desired.name().as_str())),
         "One that returns would serve its old data to clients. Its later backups do not count, and \
-         it stops uploading them if its helper is from 0.5.0 or later.",
+         it stops uploading them.",
     )
     .with_hint(
         "Erase the disks that no current host uses, or clean each previous host with the longest \

@@ -11,7 +11,6 @@ use crate::{
     backup::{RESTORE, RestoreConfig},
     config::node::{NODES, Node, NodeConfig},
     consent::Consent,
-    host::rendered_file::RenderedFile,
     lifecycle::{
         check::CheckStage,
         creation::{forgotten, unfinished, warn_about_resumption},
@@ -183,12 +182,6 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     ///
     /// [`problems::diagnose`]: crate::lifecycle::problems::diagnose
     fn diagnose(&self, observed: &Observed) -> Diagnosis;
-
-    /// A file that an earlier release did not write in this form on this host. The repair of the
-    /// helper writes it.
-    fn upgraded_file(&self, _key: &NodeKey, _host: &HostFacts) -> Option<RenderedFile> {
-        None
-    }
 
     /// Whether the observations differ in nothing that a plan or a user would notice.
     fn is_same(&self, now: &Observed, before: &Observed) -> bool;

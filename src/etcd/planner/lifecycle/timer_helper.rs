@@ -1,13 +1,11 @@
-//! The repair of the helper that timers run, which an upgrade of the provider leaves in place, and
-//! of its own files. It restarts nothing.
+//! The repair of the helper that timers run, and of its own files. It restarts nothing.
+//!
+//! A host runs the helper of the last apply that reached it. A host with only a backup schedule may
+//! need no other change for years, so a helper of an earlier release is drift.
 
 use semver::Version;
 
 use crate::{
-    host::{
-        item::Item,
-        rendered_file::{RenderedFile, sha256},
-    },
     lifecycle::on_hosts::{OnHosts, OnHostsExt as _, View},
     name::NodeKey,
     observation::{
@@ -17,50 +15,38 @@ use crate::{
     problem::{Problem, ProblemKind},
 };
 
-/// Raise it only for a safety repair that the changelog names. Every resource then plans one step.
-const OLDEST_SAFE_VERSION: Version = Version::new(0, 6, 0);
+/// Whether a helper with this version is from an earlier release. A newer one is never replaced.
+fn is_outdated(version: &str) -> bool {
+    let own = Version::parse(env!("CARGO_PKG_VERSION")).expect("Cargo has checked the version");
+    Version::parse(version).is_ok_and(|version| version < own)
+}
 
 /// The repair on one host.
 pub struct Repair {
     pub node: NodeKey,
     /// Drift sentences, without the node.
     reasons: Vec<String>,
-    file: Option<RenderedFile>,
 }
 
 impl Repair {
     /// An unreachable host is repaired when it is back.
-    pub fn all<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<Self> {
-        let for_node = |key| {
-            Self::for_host(desired, key, observed.host(key).filter(|host| host.owner.is_some())?)
-        };
+    pub fn all(observed: &Observed) -> Vec<Self> {
+        let for_node = |key| Self::for_host(key, observed.host(key)?);
         observed.hosts.keys().filter_map(for_node).collect()
     }
 
-    fn for_host<D: OnHosts>(desired: &D, key: &NodeKey, host: &HostFacts) -> Option<Self> {
-        let file =
-            if host.installation.is_some() { desired.upgraded_file(key, host) } else { None };
+    fn for_host(key: &NodeKey, host: &HostFacts) -> Option<Self> {
+        host.owner.as_ref()?;
         let mut reasons = Vec::new();
-        if let Ok(version) = Version::parse(&host.other_timer_helper)
-            && version < OLDEST_SAFE_VERSION
-        {
-            reasons.push(format!("timers run etcd-node {version}, which lacks safety repairs"));
+        let version = &host.other_timer_helper;
+        if is_outdated(version) {
+            reasons.push(format!("timers run etcd-node {version}, which is outdated"));
         } else if let Some(Installation { missing, exposed }) = &host.installation {
             reasons.extend(missing.iter().map(|path| format!("{path} is missing or damaged")));
             reasons
                 .extend(exposed.iter().map(|path| format!("{path} has the wrong owner or mode")));
-            reasons.extend(file.iter().map(|file| format!("{} is out of date", file.path)));
         }
-        (!reasons.is_empty()).then(|| Self { node: key.clone(), reasons, file })
-    }
-
-    pub fn items(&self) -> Vec<Item> {
-        let reload = self.file.iter().filter(|file| file.unit).map(|_| Item::Reload);
-        [Item::TimerHelper]
-            .into_iter()
-            .chain(self.file.clone().map(Item::File))
-            .chain(reload)
-            .collect()
+        (!reasons.is_empty()).then(|| Self { node: key.clone(), reasons })
     }
 
     /// Updates the facts after the repair.
@@ -69,21 +55,12 @@ impl Repair {
         host.other_timer_helper.clear();
         host.timer_helper = Some(true);
         host.installation = host.installation.take().map(|_| Installation::default());
-        if let Some(file) = self.file {
-            let fact = host.files.entry(file.path).or_default();
-            fact.sha256 = sha256(file.content.as_bytes());
-            fact.recorded_sha256.clone_from(&fact.sha256);
-            fact.mode = file.mode;
-            fact.user = file.user.into();
-            fact.group = file.group.into();
-            fact.content = file.unit.then_some(file.content);
-        }
     }
 }
 
 pub(super) fn drift<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<Problem> {
     let mut problems = Vec::new();
-    for Repair { node, reasons, .. } in Repair::all(desired, observed) {
+    for Repair { node, reasons } in Repair::all(observed) {
         for reason in reasons {
             let sentence = format!("{}: {reason}", desired.label(&node));
             problems.push(Problem::drift(ProblemKind::OutdatedHelper, sentence));
@@ -93,8 +70,8 @@ pub(super) fn drift<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<Problem
 }
 
 /// The announced step. It comes before all others.
-pub(crate) fn step<D: OnHosts>(desired: &D, observed: &Observed) -> Option<String> {
-    let repairs = Repair::all(desired, observed);
+pub(crate) fn step(observed: &Observed) -> Option<String> {
+    let repairs = Repair::all(observed);
     let keys: Vec<&str> = repairs.iter().map(|repair| repair.node.as_str()).collect();
     (!keys.is_empty()).then(|| {
         format!(
@@ -108,7 +85,7 @@ pub(crate) fn step<D: OnHosts>(desired: &D, observed: &Observed) -> Option<Strin
 /// else, so it neither waits for an unreachable host nor needs a secret.
 pub fn is_only_step<D: OnHosts>(view: &View<D>) -> bool {
     let planned = || View { observed: view.known.clone(), ..view.clone() };
-    !Repair::all(&view.desired, &view.known).is_empty()
+    !Repair::all(&view.known).is_empty()
         && view.desired.drift(&view.known).is_empty()
         && D::forecast(&planned()).steps.is_empty()
 }
@@ -127,7 +104,7 @@ mod tests {
 
     fn upgraded(change: impl Fn(&mut Observed)) -> View<Desired> {
         let (before, mut facts) = (desired(3), observed(&desired(3)));
-        for (node, version) in [("1", "0.5.0"), ("2", "0.6.0"), ("3", "0.2.1")] {
+        for (node, version) in [("1", "0.7.0"), ("2", "99.0.0"), ("3", "0.2.1")] {
             version.clone_into(&mut host_mut(&mut facts, node).other_timer_helper);
         }
         change(&mut facts);
@@ -147,32 +124,10 @@ mod tests {
     }
 
     #[test]
-    fn an_earlier_unit_gets_the_recorder_even_if_another_resource_has_updated_the_helper() {
-        let (path, current) = ("/etc/systemd/system/etcd-k8s-2.service", upgraded(|_| {}));
-        let mut view = upgraded(|facts| {
-            let host = host_mut(facts, "2");
-            host.installation = Some(Installation::default());
-            let text =
-                host.files.get_mut(path).and_then(|file| file.content.as_mut()).expect("a unit");
-            *text =
-                text.split_inclusive('\n').filter(|line| !line.contains("record-start")).collect();
-        });
-        assert!(is_only_step(&view));
-        for repair in Repair::all(&view.desired, &view.known) {
-            repair.note(&mut view.observed);
-        }
-        assert_eq!(step(&view.desired, &view.observed), None);
-        let unit = |mut facts| host_mut(&mut facts, "2").files[path].content.clone();
-        assert_eq!(unit(view.observed), unit(current.observed));
-    }
-
-    #[test]
     fn an_unreachable_host_does_not_delay_the_repair_of_the_others() {
         let view = upgraded(|facts| lose(facts, "3"));
         assert!(is_only_step(&view));
-        assert!(
-            step(&view.desired, &view.observed).is_some_and(|step| step.contains("on node 1;"))
-        );
+        assert!(step(&view.observed).is_some_and(|step| step.contains("on node 1;")));
         assert!(!is_only_step(&upgraded(|facts| stop(facts, "3"))));
     }
 

@@ -15,7 +15,7 @@ use crate::{
     observation::{
         facts::{Fact, HostFacts, Transient},
         generation::Digests,
-        holdings::{Holding, Holdings, UNSAVED_PREFIX},
+        holdings::{Holdings, UNSAVED_PREFIX},
     },
 };
 
@@ -153,17 +153,6 @@ impl Observed {
                 host.files.retain(|path, _| !path.starts_with(UNSAVED_PREFIX));
             }
         }
-    }
-
-    /// Whether the timer of one of these nodes may need step-ca's `/renew`.
-    pub fn needs_renew_endpoint<'a>(&self, mut nodes: impl Iterator<Item = &'a NodeKey>) -> bool {
-        nodes.any(|key| match self.host(key) {
-            Some(host) => {
-                let mut own = host.certificates.values().filter_map(|fact| Holding::of(key, fact));
-                own.any(|holding| holding.serial.is_random())
-            }
-            None => !self.holdings.has_stable_serial(key),
-        })
     }
 
     /// The highest revision at which a restore is known to have started the cluster.

@@ -71,8 +71,8 @@ impl Issuer {
         ]
     }
 
-    /// Whether the issuer file on a host has outdated URLs. Always `false` for facts from older
-    /// versions, which lack the file's content.
+    /// Whether the issuer file on a host has outdated URLs. Always `false` for facts from before
+    /// 0.2.0, which lack the file's content.
     pub(crate) fn has_moved(&self, host: &HostFacts) -> bool {
         let file = host.files.get(&self.file_path());
         let text = file.and_then(|file| file.content.as_deref());

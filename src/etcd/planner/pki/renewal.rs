@@ -4,7 +4,11 @@
 use model::{AttributeName, Diagnostics};
 
 use crate::{
-    config::duration, host::rendered_file::RenderedFile, observation::facts::CertificateFact,
+    config::duration,
+    host::rendered_file::RenderedFile,
+    observation::facts::CertificateFact,
+    pki::issuer::Issuer,
+    problem::{Problem, ProblemKind},
     timestamp::rfc3339,
 };
 
@@ -145,6 +149,19 @@ pub fn read_lifetime(text: Option<&str>, diagnostics: &mut Diagnostics) -> Optio
         diagnostics.error(LIFETIME, "Invalid lifetime", detail);
     }
     u32::try_from(allowed?).ok()
+}
+
+/// Reports a timer that renews at step-ca's `/renew`, which a CA of this provider refuses once its
+/// state has been applied with 0.8.0 or later. The reissue is drift only after that apply.
+pub(crate) fn outdated_timer(issuer: &Issuer, has_timers: bool) -> Option<Problem> {
+    (has_timers && !issuer.is_external() && !issuer.keeps_serials).then(|| {
+        let sentence = format!(
+            "the certificates are from 0.7.0 or earlier, and the timers cannot renew them once \
+             the CA {} is upgraded",
+            issuer.name
+        );
+        Problem::new(ProblemKind::RenewalOutdated, sentence)
+    })
 }
 
 #[cfg(test)]

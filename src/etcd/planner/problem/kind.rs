@@ -200,11 +200,10 @@ kinds! {
         "A renewal has failed",
         "Read the journal of the renewal's unit.",
         Rules(&["EtcdCertificateRenewalFails"]);
-    RenewalUnrestricted(Warning, Problems):
-        "A withdrawn certificate can be renewed under a new serial number",
-        "Apply this release to the named resources while all of their hosts are up. For one that \
-         has it, change renew_trigger.",
-        NEEDS_CONFIGURATION;
+    RenewalOutdated(Warning, Problems):
+        "A timer renews in a way that the CA does not support",
+        "Apply the state of the CA, and then that of this resource.",
+        Rules(&["EtcdCertificateRenewalFails"]);
     RevocationDeferred(Warning, Problems):
         "Members accept revoked certificates until they are restarted",
         "When a restart is acceptable, change restart_trigger and apply.",

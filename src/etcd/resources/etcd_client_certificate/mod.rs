@@ -29,8 +29,7 @@ use tf_plugin::provider::Change;
 use crate::{
     context::Context,
     on_hosts::{
-        Event, Hosted, Job, Read, ResourceType, RunResult, Steps, Target, check_joining, import,
-        run_steps,
+        Hosted, Job, Read, ResourceType, RunResult, Steps, Target, check_joining, import, run_steps,
     },
     pki::revocation,
     remote::requests::file_queries,
@@ -142,22 +141,9 @@ impl ResourceType for EtcdClientCertificate {
     fn after_update<'a>(
         target: &'a Target<Desired>,
         change: &'a Change<Config>,
-        before: &'a Observed,
         observed: &'a mut Observed,
     ) -> BoxFuture<'a, Diagnostics> {
-        Box::pin(withdraw::after_update(target, change, before, observed))
-    }
-
-    fn notify<'a>(
-        target: &'a Target<Desired>,
-        event: Event<'a, Self>,
-    ) -> BoxFuture<'a, Diagnostics> {
-        Box::pin(async move {
-            match event {
-                Event::Changing { known } => withdraw::keep_renew_endpoint(target, known).await,
-                _ => Diagnostics::new(),
-            }
-        })
+        Box::pin(withdraw::after_update(target, change, observed))
     }
 
     fn remove<'a>(

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use futures::{FutureExt as _, future::join};
-use host::proto::RenewEndpointUse;
 use model::Diagnostics;
 use planner::{
     etcd_client_certificate::{Config, Desired, withdrawal},
@@ -12,45 +11,23 @@ use planner::{
 use tf_plugin::provider::Change;
 use tokio::time::timeout;
 
-use super::{EtcdClientCertificate, work::consumer};
+use super::EtcdClientCertificate;
 use crate::{
     on_hosts::{Target, remove_from_hosts},
-    pki::{renew_endpoint, revocation},
+    pki::revocation,
 };
-
-/// Tells the CA that a host still needs `/renew`. The update may never reach that host, and the CA
-/// disables the endpoint as soon as its clusters do without it.
-pub(super) async fn keep_renew_endpoint(target: &Target<Desired>, known: &Observed) -> Diagnostics {
-    if state_needs_renew_endpoint(&target.desired, known) {
-        report(target, true).await
-    } else {
-        Diagnostics::new()
-    }
-}
 
 /// Revokes what the update has withdrawn, and drops that from `observed`.
 pub(super) async fn after_update(
     target: &Target<Desired>,
     change: &Change<Config>,
-    before: &Observed,
     observed: &mut Observed,
 ) -> Diagnostics {
     let Change { prior, planned, .. } = change;
     let desired = &target.desired;
-    let mut diagnostics = Diagnostics::new();
-    let known = Observed::stored(&change.private);
-    let before = before.clone().with_certificates_of(&known);
-    let is_needed = needs_renew_endpoint(desired, observed);
-    if is_needed
-        || needs_renew_endpoint(desired, &before)
-        || state_needs_renew_endpoint(desired, &known)
-        || prior.renew_trigger != planned.renew_trigger
-    {
-        diagnostics.extend(report(target, is_needed).await);
-    }
     let serials = withdrawal::withdrawn(desired, observed);
     if serials.is_empty() {
-        return diagnostics;
+        return Diagnostics::new();
     }
     // The previous certificates are valid only for the previous cluster, which may be gone.
     let has_other_cluster =
@@ -61,8 +38,7 @@ pub(super) async fn after_update(
     if revoked.is_ok() {
         observed.holdings.retain(|holding| !serials.contains(&holding.serial));
     }
-    diagnostics.extend(revoked.unwrap_or_else(|errors| errors));
-    diagnostics
+    revoked.unwrap_or_else(|errors| errors)
 }
 
 /// How long the hosts can delay the revocation. One of them may be compromised.
@@ -92,26 +68,5 @@ pub(super) async fn remove(
         [removed, revoked].into_iter().flat_map(|one| one.unwrap_or_else(|errors| errors).0);
     let mut warnings = Diagnostics(found.collect());
     warnings.0.extend(is_revoked_early.then(revocation::warn_already_revoked));
-    if warnings.has_errors() {
-        return Err(warnings);
-    }
-    if needs_renew_endpoint(desired, known) {
-        warnings.extend(report(target, false).await);
-    }
-    Ok(warnings)
-}
-
-fn needs_renew_endpoint(desired: &Desired, observed: &Observed) -> bool {
-    desired.has_timers && observed.needs_renew_endpoint(desired.nodes.keys())
-}
-
-/// For the nodes in the state: those that leave count, and those that are being added do not.
-fn state_needs_renew_endpoint(desired: &Desired, known: &Observed) -> bool {
-    desired.has_timers && known.needs_renew_endpoint(known.hosts.keys())
-}
-
-async fn report(target: &Target<Desired>, is_needed: bool) -> Diagnostics {
-    let Target { ca, desired, .. } = target;
-    let report = RenewEndpointUse { client: desired.name.to_string(), is_needed };
-    renew_endpoint::report(ca, &desired.issuer, consumer(desired), report).await
+    if warnings.has_errors() { Err(warnings) } else { Ok(warnings) }
 }

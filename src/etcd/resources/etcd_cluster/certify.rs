@@ -117,7 +117,6 @@ pub(super) async fn register_again(ca: &Hosts, desired: &Desired) -> Diagnostics
         let request = EnterConsumerRequest {
             ca_directory: desired.issuer.directory.clone(),
             consumer: Some(consumer(desired)),
-            renew_endpoint: None,
         };
         ca.call(key, "EnterConsumer", rpc!(enter_consumer, request))
     });

@@ -56,7 +56,7 @@ use crate::{
         facts::Facts,
         hosts::Hosts,
     },
-    restore,
+    restore, stored,
 };
 
 pub(crate) struct EtcdCluster;
@@ -144,7 +144,7 @@ impl ResourceType for EtcdCluster {
             // A refresh rewrites these values, and a plan does not.
             Observer::Refresh => {
                 state.incarnation = Attr::unknown();
-                if state::is_outdated(state) {
+                if stored::lacks_certificate_names(state) {
                     state.cluster = Attr::Null;
                 }
             }
@@ -327,16 +327,10 @@ impl ResourceType for EtcdCluster {
 
     fn after_update<'a>(
         target: &'a Target<Desired>,
-        change: &'a Change<Config>,
-        before: &'a Observed,
+        _change: &'a Change<Config>,
         observed: &'a mut Observed,
     ) -> BoxFuture<'a, Diagnostics> {
-        Box::pin(async move {
-            let mut diagnostics = warn_if_still_full(&target.desired, observed);
-            diagnostics
-                .extend(registration::report_renewals(target, change, before, observed).await);
-            diagnostics
-        })
+        Box::pin(async move { warn_if_still_full(&target.desired, observed) })
     }
 
     fn notify<'a>(

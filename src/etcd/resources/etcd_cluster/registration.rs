@@ -1,14 +1,11 @@
 //! Keeps a cluster's entry in the register of its CA current.
 
-use host::proto::RenewEndpointUse;
 use model::Diagnostics;
-use planner::etcd_cluster::{Config, Desired, Observed, preflight::Registration};
-use tf_plugin::provider::Change;
+use planner::etcd_cluster::{Desired, preflight::Registration};
 
 use super::{EtcdCluster, certify};
 use crate::{
     on_hosts::{Event, Read, Target},
-    pki::renew_endpoint,
     remote::hosts::Hosts,
 };
 
@@ -24,7 +21,7 @@ pub(super) async fn follow(target: &Target<Desired>, event: Event<'_, EtcdCluste
             _ => Diagnostics::new(),
         },
         Event::Changed { prior } => update(ca, desired, prior).await,
-        Event::Changing { .. } | Event::GenerationRecorded => Diagnostics::new(),
+        Event::GenerationRecorded => Diagnostics::new(),
         Event::Removed => certify::forget(ca, desired).await,
     }
 }
@@ -42,28 +39,4 @@ async fn update(ca: &Hosts, desired: &Desired, prior: &Read<Desired>) -> Diagnos
             }
         }
     }
-}
-
-/// Reports whether the members need the CA's `/renew`, if that may have changed or the CA may not
-/// know it.
-pub(super) async fn report_renewals(
-    target: &Target<Desired>,
-    change: &Change<Config>,
-    before: &Observed,
-    observed: &Observed,
-) -> Diagnostics {
-    let Target { ca, desired, .. } = target;
-    let Change { prior, planned, .. } = change;
-    let is_needed = observed.needs_renew_endpoint(desired.nodes.keys());
-    let was_needed = before.clone().with_certificates_of(observed);
-    let was_needed = was_needed.needs_renew_endpoint(desired.nodes.keys());
-    let is_known = is_needed == was_needed
-        && prior.issuer == planned.issuer
-        && prior.renew_trigger == planned.renew_trigger
-        && prior.common.nodes == planned.common.nodes;
-    if is_known || !desired.issuer.keeps_serials {
-        return Diagnostics::new();
-    }
-    let report = RenewEndpointUse { client: String::new(), is_needed };
-    renew_endpoint::report(ca, &desired.issuer, certify::consumer(desired), report).await
 }

@@ -10,6 +10,8 @@ use planner::{
     name::NodeKey,
 };
 
+use crate::stored;
+
 fn certificate(desired: &Desired, key: &NodeKey) -> CertificateFiles {
     let stem = desired.certificate_stem(key, Role::Client.as_str());
     CertificateFiles {
@@ -33,11 +35,6 @@ fn member(desired: &Desired, key: &NodeKey, node: &Node) -> MemberHandle {
     }
 }
 
-/// Whether the stored `cluster` output lacks the certificate names.
-pub(super) fn is_outdated(state: &Config) -> bool {
-    state.cluster.known().is_some_and(|handle| handle.id.is_null())
-}
-
 /// Sets the attributes that are derived from the configuration alone.
 pub(super) fn set_derived(state: &mut Config, desired: &Desired) {
     let nodes = desired.nodes.iter();
@@ -57,7 +54,7 @@ fn handle(state: &Config, desired: &Desired) -> ClusterHandle {
         if state.common.id.is_unknown() {
             return Attr::unknown();
         }
-        (!is_outdated(state)).then_some(text).into()
+        (!stored::lacks_certificate_names(state)).then_some(text).into()
     };
     // Null instead of false, so that the handle of an existing cluster does not change.
     let flag = |is_set: bool| is_set.then_some(true).into();

@@ -187,8 +187,7 @@ async fn create_locked<K: ResourceType>(
     if !change.is_creation() && (run_result.result.is_ok() || run_result.exists) {
         let prior = &K::read(&change.prior, &context.archives, &mut Diagnostics::new());
         warnings.extend(K::notify(target, Event::Changed { prior }).await);
-        let lost = &Observed::default();
-        warnings.extend(K::after_update(target, change, lost, &mut run_result.observed).await);
+        warnings.extend(K::after_update(target, change, &mut run_result.observed).await);
         let number = generation::age(change.prior.common(), &run_result.observed).next();
         generation::record::<K>(target, desired.id(), change, &run_result.observed, number).await;
         run_result.generation = Some(number);

@@ -200,7 +200,6 @@ pub(crate) trait ResourceType: Sized + Send + Sync + 'static {
     fn after_update<'a>(
         _target: &'a Target<Self::Desired>,
         _change: &'a Change<Self::Config>,
-        _before: &'a Observed,
         _observed: &'a mut Observed,
     ) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move { Diagnostics::new() })
@@ -245,10 +244,6 @@ pub(crate) enum Event<'a, K: ResourceType> {
     Creating {
         view: &'a View<K::Desired>,
         id: &'a str,
-    },
-    /// An update starts, which may reach none of the hosts. `known` is what the state has of them.
-    Changing {
-        known: &'a Observed,
     },
     /// The steps of an update are complete.
     Changed {

@@ -2,6 +2,7 @@
 
 use futures::future::join_all;
 use planner::{
+    host::item::Item,
     lifecycle::{on_hosts::OnHosts, timer_helper::Repair},
     observation::observed::Observed,
 };
@@ -16,9 +17,10 @@ pub(super) async fn repair<D: OnHosts>(
     target: &Target<D>,
     observed: &mut Observed,
 ) -> Result<(), HostError> {
-    let repairs = Repair::all(&target.desired, observed);
+    let repairs = Repair::all(observed);
     let calls = repairs.iter().map(|repair| {
-        ensure(&target.hosts, &repair.node, ensure_request(&target.desired, repair.items(), None))
+        let request = ensure_request(&target.desired, vec![Item::TimerHelper], None);
+        ensure(&target.hosts, &repair.node, request)
     });
     let results = join_all(calls.collect::<Vec<_>>()).await;
     let mut outcome = Ok(());

@@ -62,9 +62,6 @@ async fn update_in_parts<K: ResourceType>(
     if let Ok(context) = ready(setup)
         && let Ok(Some(known)) = Observed::load(&change.private)
     {
-        if let Ok(target) = Target::read::<K>(&context, &change.planned) {
-            collected.extend(K::notify(&target, Event::Changing { known: &known }).await);
-        }
         // The plan has already reported these diagnostics.
         let ignored = &mut Diagnostics::new();
         let planned = K::read(&change.planned, &context.archives, ignored);
@@ -245,7 +242,7 @@ impl<'a, K: ResourceType> UpdateRequest<'a, K> {
         let observed = std::mem::take(&mut run_result.observed);
         run_result.observed = observed.with_certificates_of(known).with_certificates_of(before);
         run_result.has_all_holdings = true;
-        diagnostics.extend(K::after_update(target, change, before, &mut run_result.observed).await);
+        diagnostics.extend(K::after_update(target, change, &mut run_result.observed).await);
         if diagnostics.has_errors() {
             return Err(diagnostics);
         }

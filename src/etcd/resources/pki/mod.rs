@@ -3,5 +3,4 @@
 pub(crate) mod authorities;
 pub(crate) mod external;
 pub(crate) mod issuance;
-pub(crate) mod renew_endpoint;
 pub(crate) mod revocation;

@@ -396,7 +396,6 @@ fn ca(fact: proto::CaFact) -> CaFact {
         lacks_provisioner_key: fact.lacks_provisioner_key,
         lacks_name: fact.lacks_name,
         has_outdated_provisioners: fact.has_outdated_provisioners,
-        renew_endpoint_users: fact.renew_endpoint_users,
         lacks_register: fact.lacks_register,
         has_extra_roots: fact.has_extra_roots,
         closed: fact.closed,

@@ -78,13 +78,10 @@ impl Configuration {
         self.authority.provisioners.first()?.claims.get(name)
     }
 
-    pub(super) fn serves_renew_endpoint(&self) -> bool {
-        self.claim(DISABLE_RENEWAL).is_none_or(|is_disabled| *is_disabled != true)
-    }
-
     /// Whether [`render`] would write other provisioners.
-    pub(crate) fn has_outdated_provisioners(&self, serves_renew_endpoint: bool) -> bool {
-        !self.has_renewal_provisioners() || self.serves_renew_endpoint() != serves_renew_endpoint
+    pub(crate) fn has_outdated_provisioners(&self) -> bool {
+        let serves_renew = self.claim(DISABLE_RENEWAL).is_none_or(|disabled| *disabled != true);
+        serves_renew || !self.has_renewal_provisioners()
     }
 
     /// Enforces the CA's limits on a new certificate. Its renewals keep the lifetime, whatever the
@@ -153,7 +150,6 @@ pub(super) fn render(
     request: &InitialiseCaRequest,
     provisioner_key: &KeyPair,
     kept: Kept,
-    serves_renew_endpoint: bool,
 ) -> Result<String, Failed> {
     let directory = &request.directory;
     let claims = json!({
@@ -204,13 +200,9 @@ pub(super) fn render(
     if !kept.backdate.is_null() {
         configuration["authority"]["backdate"] = kept.backdate;
     }
-    Ok(with_renew_endpoint(configuration, serves_renew_endpoint))
-}
-
-/// The text of ca.json, in which the provider's own JWK provisioner allows or refuses `/renew`.
-pub(super) fn with_renew_endpoint(mut configuration: Json, is_served: bool) -> String {
-    configuration["authority"]["provisioners"][0]["claims"][DISABLE_RENEWAL] = (!is_served).into();
-    serde_json::to_string_pretty(&configuration).expect("plain data serializes to JSON") + "\n"
+    // step-ca's `/renew` draws a new serial number, which would escape a revocation (ADR 24).
+    configuration["authority"]["provisioners"][0]["claims"][DISABLE_RENEWAL] = true.into();
+    Ok(serde_json::to_string_pretty(&configuration).expect("plain data serializes to JSON") + "\n")
 }
 
 /// Writes ca.json, and records it in the ledger.
@@ -251,7 +243,7 @@ mod tests {
     }
 
     fn rendered(request: &InitialiseCaRequest, key: &KeyPair) -> String {
-        render(request, key, Kept::default(), false).expect("a configuration")
+        render(request, key, Kept::default()).expect("a configuration")
     }
 
     #[test]
@@ -264,8 +256,10 @@ mod tests {
         assert_eq!(text, rendered(&request(), &key), "rendering is deterministic");
         let configuration: Configuration = serde_json::from_str(&text).expect("readable");
         assert_eq!(configuration.provisioners()[0], "etcd-provisioner");
-        assert!(!configuration.has_outdated_provisioners(false));
-        assert!(configuration.has_outdated_provisioners(true));
+        assert!(!configuration.has_outdated_provisioners());
+        let open = text.replace(r#""disableRenewal": true"#, r#""disableRenewal": false"#);
+        let open: Configuration = serde_json::from_str(&open).expect("readable");
+        assert!(open.has_outdated_provisioners());
         assert!(configuration.check_lifetime(3600).is_ok());
         assert!(configuration.check_lifetime(3599).is_err());
         assert_eq!(configuration.provisioner(&key), Some("etcd-provisioner"));

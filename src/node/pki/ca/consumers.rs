@@ -1,8 +1,6 @@
 //! The register of a CA's consumers. It prevents two clusters with the same name under one CA,
 //! which would accept each other's certificates.
 
-pub(super) mod renew_endpoint;
-
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
@@ -15,10 +13,7 @@ use super::{REGISTER, configuration::Configuration};
 use crate::{
     failure::Failed,
     files::{record, root::Root},
-    proto::{
-        Consumer, EnterConsumerRequest, ForgetConsumerRequest, Outcome, RenewEndpointUse,
-        failure::Kind,
-    },
+    proto::{Consumer, EnterConsumerRequest, ForgetConsumerRequest, Outcome, failure::Kind},
     state::lock::{self, Lock},
 };
 
@@ -82,21 +77,10 @@ fn lock(root: &Root, directory: &str, holder: &str) -> Result<Lock, Failed> {
 
 /// Registers a consumer for signing, and fills in what its entry lacks. The request's configuration
 /// may belong to a change that is reverted later, so it does not replace the recorded one.
-pub(super) fn add(
-    root: &Root,
-    directory: &str,
-    consumer: &Consumer,
-    needs_renew_endpoint: bool,
-) -> Result<Outcome, Failed> {
+pub(super) fn add(root: &Root, directory: &str, consumer: &Consumer) -> Result<Outcome, Failed> {
     let place = root.checked_path(directory)?;
     let _lock = lock(root, directory, &consumer.name)?;
-    let is_new = !Register::load(&place)?.consumers.contains_key(&consumer.name);
-    if is_new && !needs_renew_endpoint {
-        renew_endpoint::record(&place, &consumer.id, &RenewEndpointUse::default())?;
-    }
-    let outcome = add_or_update(&place, consumer, false)?;
-    renew_endpoint::follow(root, directory, &consumer.name)?;
-    Ok(outcome)
+    add_or_update(&place, consumer, false)
 }
 
 /// Fails if the name is registered with a different ID.
@@ -146,15 +130,7 @@ pub(crate) fn reregister(root: &Root, request: &EnterConsumerRequest) -> Result<
     Configuration::load(&place)?;
     let consumer = request.consumer.clone().unwrap_or_default();
     let _lock = lock(root, directory, &consumer.name)?;
-    let outcome = match &request.renew_endpoint {
-        Some(report) => {
-            renew_endpoint::record(&place, &consumer.id, report)?;
-            Outcome::Updated
-        }
-        None => add_or_update(&place, &consumer, true)?,
-    };
-    renew_endpoint::follow(root, directory, &consumer.name)?;
-    Ok(outcome)
+    add_or_update(&place, &consumer, true)
 }
 
 /// Removes a consumer, if its ID matches.
@@ -171,7 +147,6 @@ pub(crate) fn forget(root: &Root, request: &ForgetConsumerRequest) -> Result<Out
     register.records.remove(&consumer.name);
     register.client_names.remove(&consumer.name);
     register.save(&place)?;
-    renew_endpoint::follow(root, directory, &consumer.name)?;
     Ok(Outcome::Updated)
 }
 
@@ -195,11 +170,11 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let root = Root::below(directory.path());
         let ca = "/etc/step-ca";
-        add(&root, ca, &consumer("k8s", "1"), false).expect("first");
-        add(&root, ca, &consumer("k8s", "1"), false).expect("again");
+        add(&root, ca, &consumer("k8s", "1")).expect("first");
+        add(&root, ca, &consumer("k8s", "1")).expect("again");
         let known = Register::load(&root.at(ca)).expect("a register").all();
         assert_eq!(known, [consumer("k8s", "1")]);
-        let failed = add(&root, ca, &consumer("k8s", "2"), false).expect_err("another");
+        let failed = add(&root, ca, &consumer("k8s", "2")).expect_err("another");
         assert_eq!(failed.0.kind(), Kind::Conflict);
         let forget = |id: &str| {
             let request = ForgetConsumerRequest {
@@ -210,7 +185,7 @@ mod tests {
         };
         assert_eq!(forget("2"), Outcome::NotNeeded);
         assert_eq!(forget("1"), Outcome::Updated);
-        add(&root, ca, &consumer("k8s", "2"), false).expect("free now");
+        add(&root, ca, &consumer("k8s", "2")).expect("free now");
     }
 
     #[test]
@@ -222,30 +197,11 @@ mod tests {
         let outcomes = ["old hosts", "new hosts", "new hosts", ""].map(|record| {
             add_or_update(&root.at(ca), &recording(record), true).expect("no failure")
         });
-        add(&root, ca, &recording("hosts of a change in progress"), false).expect("no failure");
+        add(&root, ca, &recording("hosts of a change in progress")).expect("no failure");
         let (updated, not_needed) = (Outcome::Updated, Outcome::NotNeeded);
         assert_eq!(outcomes, [updated, updated, not_needed, not_needed]);
         let known = Register::load(&root.at(ca)).expect("a register").all();
         assert_eq!(known, [recording("new hosts")]);
-    }
-
-    #[test]
-    fn a_consumer_needs_the_renew_endpoint_until_it_reports_otherwise() {
-        let directory = tempfile::tempdir().expect("a directory");
-        let (root, ca) = (Root::below(directory.path()), "/etc/step-ca");
-        let place = root.at(ca);
-        let report = |client: &str, is_needed| {
-            let report = RenewEndpointUse { client: client.to_owned(), is_needed };
-            renew_endpoint::record(&place, "1", &report).expect("recorded");
-            renew_endpoint::users(&place).expect("the users")
-        };
-        add(&root, ca, &consumer("old", "1"), true).expect("no failure");
-        add(&root, ca, &consumer("new", "2"), false).expect("no failure");
-        // The other members may still have their earlier certificates.
-        add(&root, ca, &consumer("old", "1"), false).expect("no failure");
-        assert_eq!(report("app", true), ["cluster old", "client certificate app of cluster old"]);
-        assert_eq!(report("", false), ["client certificate app of cluster old"]);
-        assert_eq!(report("app", false), [""; 0]);
     }
 
     #[test]
@@ -255,7 +211,7 @@ mod tests {
         let place = root.at("/etc/step-ca");
         std::fs::create_dir_all(&place).expect("a directory");
         std::fs::write(Register::path(&place), "{}").expect("a broken register");
-        assert_error(add(&root, "/etc/step-ca", &consumer("k8s", "1"), false), "BrokenFile");
+        assert_error(add(&root, "/etc/step-ca", &consumer("k8s", "1")), "BrokenFile");
         assert_eq!(std::fs::read(Register::path(&place)).expect("still there"), b"{}");
     }
 }

@@ -8,7 +8,6 @@ use rcgen::KeyPair;
 
 use super::{
     CONFIGURATION, PROVISIONER_KEY, ROOT, anchor, configuration,
-    consumers::renew_endpoint,
     key_pair::{self, Stage},
     permissions, previous, sign,
 };
@@ -68,9 +67,8 @@ pub(crate) fn initialise(
     // New files are accessible only to root so far.
     permissions::protect(&place, service)?;
     let kept = previous::kept(&place, request)?;
-    let serves_renew_endpoint = !renew_endpoint::users(&place)?.is_empty();
     let key = sign::provisioner_key(&place)?;
-    let text = configuration::render(request, &key, kept, serves_renew_endpoint)?;
+    let text = configuration::render(request, &key, kept)?;
     let written = configuration::write(root, [owner, id, directory], &text, operator)?;
     let root_path = place.join(ROOT);
     let root_pem = input::read_to_string(&root_path, input::SMALL_FILE_BYTES)

@@ -21,9 +21,7 @@ mod transfer;
 
 pub(crate) use client::{client, loopback, text, with_tls};
 pub(crate) use configuration::Configuration;
-pub(crate) use consumers::{
-    Register, forget, renew_endpoint::users as renew_endpoint_users, reregister,
-};
+pub(crate) use consumers::{Register, forget, reregister};
 pub(crate) use external::{encrypted_key, root as external_root};
 pub(crate) use formats::pki::ca::{CONFIGURATION, INTERMEDIATE, ROOT};
 pub(crate) use initialise::initialise;
@@ -41,8 +39,6 @@ pub(crate) use transfer::{pack, parts, place, seal, test_archive};
 pub(crate) const REQUEST: &str = "certs/intermediate_ca.csr";
 /// The clusters and clients that use the CA.
 pub(crate) const REGISTER: &str = "consumers.json";
-/// Which of them need step-ca's `/renew`.
-const RENEW_ENDPOINT_USE: &str = "renewals.json";
 
 /// The provisioners and names of a CA that was taken over.
 const PREVIOUS: &str = "config/previous.json";

@@ -23,7 +23,7 @@ const DIRECTORIES: [(&str, u32); 4] =
     [("", 0o755), ("certs", 0o755), ("config", 0o755), ("secrets", 0o710)];
 
 /// Its files, with their modes.
-pub(super) const FILES: [(&str, u32); 12] = [
+pub(super) const FILES: [(&str, u32); 11] = [
     (ROOT, 0o444),
     (INTERMEDIATE, 0o444),
     (REQUEST, 0o444),
@@ -35,7 +35,6 @@ pub(super) const FILES: [(&str, u32); 12] = [
     ("secrets/intermediate_ca_key", 0o440),
     ("secrets/intermediate_password", 0o440),
     (REGISTER, 0o600),
-    (super::RENEW_ENDPOINT_USE, 0o600),
 ];
 
 pub(super) const CONFIGURATION_MODE: u32 = 0o440;

@@ -139,7 +139,7 @@ fn prepare(root: &Root, request: &SignRequest) -> Result<Prepared, Failed> {
         Failed::new(Kind::CaUnavailable, &shown, format!("reading {shown} failed: {error}"))
     })?;
     let consumer = request.consumer.clone().unwrap_or_default();
-    consumers::add(root, &request.ca_directory, &consumer, request.serial.is_empty())?;
+    consumers::add(root, &request.ca_directory, &consumer)?;
     // Check this after registering, so that a standby knows the consumer if it has to take over.
     check_active(root, &request.ca_directory)?;
     Ok(Prepared { configuration, root_pem, der, key })

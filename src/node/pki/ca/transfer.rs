@@ -129,7 +129,7 @@ pub(crate) fn place(
                 continue;
             }
             // The register changes with every cluster, and its old version is not worth keeping.
-            if ![REGISTER, super::RENEW_ENDPOINT_USE].contains(&name) {
+            if name != REGISTER {
                 preserve(&path, &root.at(&kept).join(name))?;
                 crate::state::set_aside::record(root, &request.owner, &kept, operator)?;
             }
@@ -173,6 +173,10 @@ fn unpack(directory: &str, packed: &Secret) -> Result<Files, Failed> {
     for entry in entries {
         let mut entry = entry.map_err(|error| broken(error.to_string()))?;
         let path = entry.path().map_err(|error| broken(error.to_string()))?;
+        // The backups of 0.8.0 have this file, which nothing reads.
+        if path == Path::new("renewals.json") {
+            continue;
+        }
         let known = FILES.into_iter().find(|(name, _)| Path::new(name) == path);
         let (name, _) = known
             .ok_or_else(|| broken(format!("it contains the unexpected file {}", path.display())))?;

@@ -11,7 +11,7 @@ use formats::{
 };
 use futures::future::join_all;
 
-use super::{check_health, dry_run, due_ms, issuer, known_reserved_name};
+use super::{check_health, dry_run, due_ms, issuer};
 use crate::{
     clock, disk_space,
     ensure::is_populated,
@@ -141,7 +141,7 @@ fn add_certificate(gauges: &mut Gauges, owner: &str, fact: &CertificateFact, is_
 /// The name of an issuer file's CA with each of its URLs, and whether it is healthy there.
 async fn probe(root: &Root, path: &str) -> Vec<(String, String, bool)> {
     let Ok(Some(issuer)) = issuer(root, path) else { return Vec::new() };
-    let client = ca::client(&issuer.root_pem, None, known_reserved_name(root, &issuer).as_deref());
+    let client = ca::client(&issuer.root_pem, None, None);
     let urls = super::urls(root, &issuer);
     let probes = urls.iter().map(async |url| {
         let is_up = match &client {

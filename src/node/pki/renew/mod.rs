@@ -8,9 +8,8 @@
 //! Renewal is tested long before it is due ([`dry_run`]), so that a newly blocked port is noticed
 //! early.
 //!
-//! A CA's certificate has a reserved name that no cluster can get. A CA that an older version
-//! created gets it only at its next apply, so each run checks for the name. Once it has been seen,
-//! it is required.
+//! The provider's own CA, which alone issues credentials, must present its reserved name. A member
+//! on the CA's host has all of its other names.
 
 use std::{
     collections::BTreeSet,
@@ -58,15 +57,6 @@ struct LastUrl {
     url: String,
 }
 
-/// Records that a CA has presented its reserved name.
-#[derive(Serialize, Deserialize)]
-struct ObservedName {
-    format: u32,
-    written_by: String,
-    /// The fingerprint of its root.
-    root: String,
-}
-
 /// A certificate to renew, with the paths of its key and its issuer file.
 #[derive(Clone)]
 struct Request {
@@ -84,7 +74,6 @@ enum Renewal {
 
 /// Renews the certificate if it is due or the request forces it.
 async fn renew(root: &Root, request: Request, operator: &str) -> Result<Renewal, Failed> {
-    record_reserved_name(root, &request.issuer_path).await;
     let prepared = blocking("renew", {
         let root = root.clone();
         let request = request.clone();
@@ -215,11 +204,11 @@ fn prepare(root: &Root, request: &Request, operator: Option<&str>) -> Result<Pre
     // Both were parsed as PEM above.
     let text =
         |secret: &'_ Secret| std::str::from_utf8(secret.expose()).unwrap_or_default().to_owned();
-    let name = known_reserved_name(root, &issuer);
     let chain_pem = text(&chain);
     let key_pem = text(&key);
     let credential = Credential::in_chain(&chain_pem).zip(x509::private_key(&key_pem));
     let identity = credential.is_none().then_some((chain_pem.as_str(), key_pem.as_str()));
+    let name = credential.is_some().then(|| reserved_ca_name(&issuer.name));
     let client = ca::client(&issuer.root_pem, identity, name.as_deref())?;
     let urls = urls(root, &issuer);
     Ok(Prepared::Due(Box::new(Due {
@@ -275,14 +264,9 @@ pub(crate) async fn reach(root: &Root, path: &str) -> Result<(), String> {
     if issuer.urls.is_empty() {
         return Ok(());
     }
-    probe(root, &issuer, known_reserved_name(root, &issuer).as_deref()).await
-}
-
-/// Checks that at least one URL of a CA is healthy, and presents `name` if one is given.
-async fn probe(root: &Root, issuer: &IssuerFile, name: Option<&str>) -> Result<(), String> {
-    let client = ca::client(&issuer.root_pem, None, name).map_err(|failed| failed.to_string())?;
+    let client = ca::client(&issuer.root_pem, None, None).map_err(|failed| failed.to_string())?;
     let mut probes: FuturesUnordered<_> =
-        urls(root, issuer).into_iter().map(|url| check_health(&client, url)).collect();
+        urls(root, &issuer).into_iter().map(|url| check_health(&client, url)).collect();
     let mut errors = Vec::new();
     while let Some(answer) = probes.next().await {
         match answer {
@@ -316,32 +300,6 @@ async fn check_health(client: &reqwest::Client, url: String) -> Result<(), Strin
         )),
         Err(error) => Err(format!("{url}: {}", chain(&error.without_url()))),
     }
-}
-
-/// The CA's reserved name, if it has ever presented it.
-fn known_reserved_name(root: &Root, issuer: &IssuerFile) -> Option<String> {
-    let named: Option<ObservedName> =
-        record::read(&named_path(root, &issuer.name), FORMAT).ok().flatten();
-    (named?.root == issuer.fingerprint).then(|| reserved_ca_name(&issuer.name))
-}
-
-/// Checks whether the CA now presents its reserved name, and records that. An unreachable CA is
-/// reported when a renewal is due.
-async fn record_reserved_name(root: &Root, path: &str) {
-    let Ok(Some(issuer)) = issuer(root, path) else {
-        return;
-    };
-    let is_known = known_reserved_name(root, &issuer).is_some() || !root.at(ledger::HOME).is_dir();
-    let name = reserved_ca_name(&issuer.name);
-    if is_known || probe(root, &issuer, Some(&name)).await.is_err() {
-        return;
-    }
-    let named = ObservedName {
-        format: FORMAT,
-        written_by: record::VERSION.to_owned(),
-        root: issuer.fingerprint,
-    };
-    let _ = record::write(&named_path(root, &issuer.name), &named);
 }
 
 /// The time at which renewal is due: after two thirds of the lifetime, minus up to a twentieth of
@@ -488,10 +446,6 @@ fn replace_certificate(path: &str, due: &Due, text: &str) -> Result<(), Failed> 
 
 fn last_url_path(root: &Root, ca: &str) -> PathBuf {
     path_of(root, ca, "json")
-}
-
-fn named_path(root: &Root, ca: &str) -> PathBuf {
-    path_of(root, ca, "name.json")
 }
 
 fn path_of(root: &Root, ca: &str, kind: &str) -> PathBuf {

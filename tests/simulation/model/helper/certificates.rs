@@ -128,9 +128,6 @@ pub(super) async fn enter_consumer(
     let consumer = request.consumer.unwrap_or_default();
     helper
         .on_ca(move |ca| {
-            if request.renew_endpoint.is_some() {
-                return Ok(wire::EnterConsumerResponse { outcome: Outcome::Updated.into() });
-            }
             Ok(wire::EnterConsumerResponse { outcome: outcome(ca.register(consumer, true)?) })
         })
         .await

@@ -21,6 +21,7 @@ use crate::{
     },
     lifecycle::diagnosis::Diagnosis,
     name::NodeKey,
+    pki::renewal::outdated_timer,
     problem::{Action, Problem, ProblemKind},
 };
 
@@ -45,6 +46,7 @@ fn other_than_drift(state: &ClusterState<'_>) -> Vec<Problem> {
     found.extend(availability::unhealthy_old_members(state));
     found.extend(drained::problems(state));
     found.extend(revocation_problems(state));
+    found.extend(outdated_timer(&state.desired.issuer, state.desired.has_timers));
     for key in state.nodes() {
         found.extend(availability::hung_member(state, key));
         found.extend(data::divergence(state, key));

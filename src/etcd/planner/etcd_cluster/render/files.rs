@@ -23,7 +23,7 @@ use crate::{
         },
     },
     host::{
-        loaded::with_recorder,
+        loaded::{recorder, with_recorder},
         rendered_file::{RenderedFile, sha256},
     },
     name::NodeKey,
@@ -365,6 +365,7 @@ pub(crate) fn significant_lines(unit: &str) -> Vec<&str> {
     ]
     .iter()
     .filter_map(|start| unit.lines().find(|line| line.starts_with(start)))
+    .chain(unit.lines().filter(|line| line.contains(&recorder())))
     .collect()
 }
 

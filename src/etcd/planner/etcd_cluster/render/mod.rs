@@ -31,7 +31,6 @@ pub use self::{
     restoration::{
         Restoration, Shutdown, backup_in_progress, backup_to_restore, describe_effects,
         first_start_configuration, kept_rules, max_lease_ttl_s, revision_bump, shutdown,
-        unstaged_snapshot,
     },
     revocation::revocation_timer,
     running::running_config,

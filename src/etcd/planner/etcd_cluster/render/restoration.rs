@@ -58,12 +58,6 @@ impl Restoration {
     }
 }
 
-/// Deletes the snapshot of an unfinished restore that used no staging directory.
-pub fn unstaged_snapshot(desired: &Desired, key: &NodeKey) -> Vec<Item> {
-    let path = names::restored(&desired.name, key);
-    vec![Item::Absent(format!("{path}.part")), Item::Absent(path)]
-}
-
 /// The configuration with which restored members start together. Each would otherwise wait for the
 /// hashes of the others, which the apply compares instead.
 pub fn first_start_configuration(

@@ -51,8 +51,8 @@ pub struct HostFacts {
     pub now_ms: i64,
     /// IP addresses of its interfaces.
     pub addresses: Vec<String>,
-    /// The source addresses of its connections to the other members. Empty in facts from older
-    /// versions.
+    /// The source addresses of its connections to the other members. Empty in facts from before
+    /// 0.1.0.
     #[serde(default)]
     pub sources: Vec<String>,
     /// Names that the host's `/etc/hosts` maps only to a loopback address, with that address.

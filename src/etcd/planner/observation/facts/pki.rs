@@ -114,17 +114,13 @@ pub struct CaFact {
     /// Whether the provisioner key is missing. It can be regenerated.
     #[serde(default)]
     pub lacks_provisioner_key: bool,
-    /// Whether it lacks the DNS name that is reserved for CAs. `false` in facts from older
-    /// versions.
+    /// Whether it lacks the DNS name that is reserved for CAs. `false` in facts from before
+    /// 0.1.0.
     #[serde(default)]
     pub lacks_name: bool,
-    /// Whether `ca.json` lacks a provisioner for renewals, or does not match
-    /// `renew_endpoint_users`.
+    /// Whether `ca.json` lacks a provisioner for renewals, or allows `/renew`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_outdated_provisioners: bool,
-    /// Describes the consumers for whose timers step-ca still serves `/renew`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub renew_endpoint_users: Vec<String>,
     /// Whether the root's file has further certificates, which step-ca would trust.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_extra_roots: bool,
@@ -135,8 +131,8 @@ pub struct CaFact {
     /// Its paths that step-ca cannot read. Empty if the stored facts lack it.
     #[serde(default)]
     pub closed: Vec<String>,
-    /// SHA-256 of each key and certificate, by its name in messages. Empty in facts from older
-    /// versions.
+    /// SHA-256 of each key and certificate, by its name in messages. Empty in facts from before
+    /// 0.2.0.
     #[serde(default)]
     pub parts: BTreeMap<String, String>,
     /// A test signature with the intermediate.

@@ -121,7 +121,6 @@ impl ClusterWork<'_> {
         let rules = &Box::pin(self.keep_rules(nodes, &source)).await?;
         let source = &source;
         let prepare = |key| async move {
-            self.ensure(key, cluster::render::unstaged_snapshot(self.desired, key)).await?;
             Box::pin(self.stage(key, source)).await?;
             let request = PrepareDatabaseRequest {
                 staging: Some(self.staging(key)),
