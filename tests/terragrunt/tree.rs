@@ -31,6 +31,8 @@ pub(crate) struct Tree {
     environment: Vec<(String, String)>,
     /// Talos nodes, in whose network the commands run.
     pub(crate) site: Option<Site>,
+    /// The version that [`Self::terragrunt`] runs.
+    pub(crate) terragrunt: Cli,
 }
 
 impl Tree {
@@ -45,7 +47,14 @@ impl Tree {
         for name in ["live", "modules"] {
             copy(&examples.join(name), &directory.path().join(name))?;
         }
-        let mut tree = Self { home, provider, directory, environment: Vec::new(), site: None };
+        let mut tree = Self {
+            home,
+            provider,
+            directory,
+            environment: Vec::new(),
+            site: None,
+            terragrunt: Cli::Terragrunt,
+        };
         // The lab's factory and registry have the images of these versions.
         for (current, tested) in
             [("v1.13.9", "v1.11.5"), ("1.35.4", "1.31.4"), ("1.19.3", "1.18.4")]
@@ -194,7 +203,7 @@ impl Tree {
         directory: &str,
         arguments: &[&str],
     ) -> Result<Run, Box<dyn Error>> {
-        let mut command = self.command(Cli::Terragrunt, &self.live(directory))?;
+        let mut command = self.command(self.terragrunt, &self.live(directory))?;
         command.args(["--non-interactive", "--no-color", "--log-format", "bare"]);
         self.run(command.args(arguments))
     }

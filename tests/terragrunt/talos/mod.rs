@@ -5,6 +5,7 @@ mod cluster;
 mod nodes;
 mod patches;
 mod protection;
+mod secrets;
 mod soak;
 mod vms;
 

@@ -41,26 +41,31 @@ terraform {
 }
 
 # Inputs are passed in the environment, which is no place for the cluster's keys.
-generate "settings" {
-  path              = "settings.auto.tfvars.json"
-  if_exists         = "overwrite"
-  disable_signature = true
-  contents = jsonencode({
-    settings = merge(read_terragrunt_config("${local.common}/units/cluster-index.hcl").locals.settings, { unit = local.unit, own = local.own })
-    ca_key   = try(yamldecode(split("\n---\n", values(dependency.config.outputs.machine_configurations)[0])[0]).machine.ca.key, null)
-    talos = {
-      name           = local.cluster.cluster_name
-      endpoints      = [for node in dependency.config.outputs.nodes : node.address if node.role == "controlplane"]
-      ca_certificate = dependency.config.outputs.client_configuration.ca_certificate
-    }
+# Without mutable, Terragrunt 1.2 and later would keep this file, with its secrets, in ~/.cache for ever.
+# Earlier versions reject that argument in a block, but ignore it in this form.
+generate = {
+  settings = {
+    path              = "settings.auto.tfvars.json"
+    if_exists         = "overwrite"
+    disable_signature = true
+    mutable           = true
+    contents = jsonencode({
+      settings = merge(read_terragrunt_config("${local.common}/units/cluster-index.hcl").locals.settings, { unit = local.unit, own = local.own })
+      ca_key   = try(yamldecode(split("\n---\n", values(dependency.config.outputs.machine_configurations)[0])[0]).machine.ca.key, null)
+      talos = {
+        name           = local.cluster.cluster_name
+        endpoints      = [for node in dependency.config.outputs.nodes : node.address if node.role == "controlplane"]
+        ca_certificate = dependency.config.outputs.client_configuration.ca_certificate
+      }
 
-    machine_configuration = try(values(dependency.config.outputs.machine_configurations)[0], null)
+      machine_configuration = try(values(dependency.config.outputs.machine_configurations)[0], null)
 
-    # This public certificate is issued whenever the secrets are generated or imported. A patch of a secret needs allow_identity_change.
-    machine_secrets_version = sha256(jsonencode([
-      dependency.config.outputs.client_configuration.client_certificate, lookup(local.cluster, "allow_identity_change", null),
-    ]))
-  })
+      # This public certificate is issued whenever the secrets are generated or imported. A patch of a secret needs allow_identity_change.
+      machine_secrets_version = sha256(jsonencode([
+        dependency.config.outputs.client_configuration.client_certificate, lookup(local.cluster, "allow_identity_change", null),
+      ]))
+    })
+  }
 }
 
 generate "provider" {

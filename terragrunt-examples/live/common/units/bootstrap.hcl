@@ -49,16 +49,21 @@ terraform {
 }
 
 # Terragrunt passes each input in an environment variable, which Linux limits to 128 KiB, and which is no place for secrets.
-generate "nodes" {
-  path              = local.variables_file
-  if_exists         = "overwrite"
-  disable_signature = true
-  contents = jsonencode({
-    settings               = merge(read_terragrunt_config("${local.common}/units/cluster-index.hcl").locals.settings, { unit = local.unit, own = local.own })
-    nodes                  = dependency.config.outputs.nodes
-    machine_configurations = dependency.config.outputs.machine_configurations
-    client_configuration   = dependency.config.outputs.client_configuration
-  })
+# Without mutable, Terragrunt 1.2 and later would keep this file, with its secrets, in ~/.cache for ever.
+# Earlier versions reject that argument in a block, but ignore it in this form.
+generate = {
+  nodes = {
+    path              = local.variables_file
+    if_exists         = "overwrite"
+    disable_signature = true
+    mutable           = true
+    contents = jsonencode({
+      settings               = merge(read_terragrunt_config("${local.common}/units/cluster-index.hcl").locals.settings, { unit = local.unit, own = local.own })
+      nodes                  = dependency.config.outputs.nodes
+      machine_configurations = dependency.config.outputs.machine_configurations
+      client_configuration   = dependency.config.outputs.client_configuration
+    })
+  }
 }
 
 dependency "config" {

@@ -37,13 +37,18 @@ terraform {
 }
 
 # Terragrunt passes each input in an environment variable, which Linux limits to 128 KiB, and which is no place for patches.
-generate "settings" {
-  path              = "settings.auto.tfvars.json"
-  if_exists         = "overwrite"
-  disable_signature = true
-  contents = jsonencode({
-    settings = merge(read_terragrunt_config("${local.common}/units/cluster-index.hcl").locals.settings, { unit = local.unit, own = local.own })
-  })
+# Without mutable, Terragrunt 1.2 and later would keep this file, with its secrets, in ~/.cache for ever.
+# Earlier versions reject that argument in a block, but ignore it in this form.
+generate = {
+  settings = {
+    path              = "settings.auto.tfvars.json"
+    if_exists         = "overwrite"
+    disable_signature = true
+    mutable           = true
+    contents = jsonencode({
+      settings = merge(read_terragrunt_config("${local.common}/units/cluster-index.hcl").locals.settings, { unit = local.unit, own = local.own })
+    })
+  }
 }
 
 generate "provider" {
