@@ -109,7 +109,7 @@ jobs:
         # The oldest and the newest supported versions.
         clis:
           - { tofu: 1.11.5, terraform: 1.11.4 }
-          - { tofu: 1.12.6, terraform: 1.15.5 }
+          - { tofu: 1.13.15, terraform: 1.15.5 }
     runs-on: ${{ matrix.target.runner }}
     steps:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
@@ -152,7 +152,7 @@ jobs:
           path: part
       - uses: opentofu/setup-opentofu@9d84900f3238fab8cd84ce47d658d25dd008be2f # v1.0.8
         with:
-          tofu_version: 1.12.6
+          tofu_version: 1.13.15
           tofu_wrapper: false
       # sshd ignores the authorized keys of a home directory that others can write to.
       - name: Start sshd

@@ -66,7 +66,7 @@ resource "etcd_step_ca" "main" {
 
 resource "etcd_cluster" "main" {
   name    = "main"
-  version = "3.7.3"
+  version = "3.7.5"
   issuer  = etcd_step_ca.main.issuer
   nodes   = local.nodes
 }

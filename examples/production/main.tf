@@ -15,7 +15,7 @@ resource "etcd_step_ca" "main" {
 
 resource "etcd_cluster" "k8s" {
   name                 = "k8s"
-  version              = "3.7.3"
+  version              = "3.7.5"
   issuer               = etcd_step_ca.main.issuer
   nodes                = local.nodes
   data_dir             = "/srv/etcd"

@@ -78,7 +78,7 @@ resource "etcd_step_ca" "main" {
 
 resource "etcd_cluster" "demo" {
   name                = "demo"
-  version             = "3.7.3"
+  version             = "3.7.5"
   issuer              = etcd_step_ca.main.issuer
   nodes               = local.nodes
   deletion_protection = var.protected

@@ -49,10 +49,10 @@ variable "clusters" {
     extra_options         = optional(map(string))
   }))
   default = {
-    k8s    = { version = "3.5.35", client_port = 2379, peer_port = 2380 }
-    events = { version = "3.6.16", client_port = 2479, peer_port = 2480, quota_backend_bytes = 4294967296 }
+    k8s    = { version = "3.5.37", client_port = 2379, peer_port = 2380 }
+    events = { version = "3.6.18", client_port = 2479, peer_port = 2480, quota_backend_bytes = 4294967296 }
     config = {
-      version               = "3.7.3"
+      version               = "3.7.5"
       client_port           = 2579
       peer_port             = 2580
       heartbeat_interval_ms = 100

@@ -5,7 +5,7 @@
 //! minute:
 //!
 //! ```text
-//! [ 240.0 s] compiled 212 of about 490 crates; building etcd 3.7.3
+//! [ 240.0 s] compiled 212 of about 490 crates; building etcd 3.7.5
 //! ```
 
 #![expect(clippy::print_stderr, reason = "this module prints progress messages")]

@@ -223,9 +223,9 @@ async fn mirror_lists_the_archives_of_all_architectures_in_one_checksum_file() -
     let mut pins = Vec::new();
     for architecture in ["amd64", "arm64"] {
         for (folder, prefix) in [
-            ("etcd/v3.5.35", "etcd-v3.5.35-linux-"),
-            ("step-ca/v0.30.2", "step-ca_linux_0.30.2_"),
-            ("step/v0.30.2", "step_linux_0.30.2_"),
+            ("etcd/v3.5.37", "etcd-v3.5.37-linux-"),
+            ("step-ca/v0.31.0", "step-ca_linux_0.31.0_"),
+            ("step/v0.31.1", "step_linux_0.31.1_"),
         ] {
             let (folder, name) =
                 (home.path().join(folder), format!("{prefix}{architecture}.tar.gz"));
@@ -242,7 +242,7 @@ async fn mirror_lists_the_archives_of_all_architectures_in_one_checksum_file() -
         (&["--arch", "amd64,arm64"][..], vec![amd64, arm64]),
     ] {
         let output = Command::new(program()?)
-            .args(["mirror", "out", "3.5.35"])
+            .args(["mirror", "out", "3.5.37"])
             .args(options)
             .current_dir(home.path())
             .env("ETCD_DOWNLOAD_MIRROR", home.path())
@@ -250,10 +250,10 @@ async fn mirror_lists_the_archives_of_all_architectures_in_one_checksum_file() -
             .output()
             .await?;
         assert!(output.status.success(), "{output:?}");
-        let checksums = fs::read_to_string(home.path().join("out/etcd/v3.5.35/SHA256SUMS"))?;
+        let checksums = fs::read_to_string(home.path().join("out/etcd/v3.5.37/SHA256SUMS"))?;
         assert_eq!(checksums, expected.concat(), "{options:?}");
     }
-    let step = "out/step/v0.30.2/step_linux_0.30.2_arm64.tar.gz";
+    let step = "out/step/v0.31.1/step_linux_0.31.1_arm64.tar.gz";
     assert!(home.path().join(step).is_file());
     Ok(())
 }

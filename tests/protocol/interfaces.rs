@@ -15,7 +15,7 @@ use tokio::process::Command;
 
 use crate::provider::{program, start};
 
-const LAST_RELEASE: &str = "0.7.0";
+const LAST_RELEASE: &str = "0.8.0";
 
 /// Each item, such as `resource etcd_cluster.name`, with its contract, such as `required string`.
 type Interface = BTreeMap<String, String>;

@@ -18,7 +18,7 @@ readonly LEDGERS=(/var/lib/etcd-node/ledger.json /etc/etcd-node/ledger.json)
 readonly PRODUCT_PATHS=(
   /etc/etcd /etc/etcd-node /etc/step-ca /etc/tmpfiles.d/00-etcd-smoke.conf
   /opt/bin/{etcd,etcdctl,etcdutl,step,step-ca} /opt/etcd /opt/etcd-node /opt/step /opt/step-ca
-  /var/lib/etcd /var/lib/etcd-node
+  /var/lib/etcd-members /var/lib/etcd-node
 )
 # Directories that the provider may create, and that other software can share.
 readonly SHARED_DIRECTORIES=(/etc/deleted /opt/bin)
@@ -338,9 +338,9 @@ restore_backup() {
 }
 
 # A restore moves the member's data aside, and a destroy keeps that copy even with `delete_data`.
-# It is the test's own, because the test refuses to start if /var/lib/etcd holds a file.
+# It is the test's own, because the test refuses to start if /var/lib/etcd-members holds a file.
 remove_replaced_data() {
-  as_root sh -c 'rm --recursive --force /var/lib/etcd/deleted/etcd-smoke-1-*'
+  as_root sh -c 'rm --recursive --force /var/lib/etcd-members/deleted/etcd-smoke-1-*'
 }
 
 destroy_cluster() {

@@ -239,7 +239,7 @@ fn creates_and_destroys_a_ca_and_three_clusters() -> Outcome {
     assert_eq!(plan.code, 0, "{plan}");
 
     tree.all("etcd", &["destroy", "-no-color"])?.expect_ok();
-    let kept = first.root_text(&["ls", "/var/lib/etcd/deleted"])?;
+    let kept = first.root_text(&["ls", "/var/lib/etcd-members/deleted"])?;
     assert_eq!(kept.lines().count(), 3, "data is kept by default: {kept}");
     site.down()
 }

@@ -38,7 +38,7 @@ resource "etcd_backup_schedule" "events" {
 
 resource "etcd_cluster" "events" {
   name    = "events"
-  version = "3.7.3"
+  version = "3.7.5"
   issuer  = etcd_step_ca.main.issuer
   nodes   = { "1" = { host = "10.0.1.10" } }
 }

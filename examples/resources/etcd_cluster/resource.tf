@@ -1,6 +1,6 @@
 resource "etcd_cluster" "k8s" {
   name    = "k8s"
-  version = "3.7.3"
+  version = "3.7.5"
   issuer  = etcd_step_ca.main.issuer
 
   nodes = {

@@ -8,7 +8,7 @@ resource "etcd_step_ca" "main" {
 # If host is a DNS name, address sets the IP address that etcd listens on.
 resource "etcd_cluster" "k8s" {
   name    = "k8s"
-  version = "3.7.3"
+  version = "3.7.5"
   issuer  = etcd_step_ca.main.issuer
   nodes = {
     "1" = { host = "2001:db8::10" }

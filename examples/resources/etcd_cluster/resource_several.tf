@@ -16,7 +16,7 @@ resource "etcd_step_ca" "main" {
 
 resource "etcd_cluster" "k8s" {
   name    = "k8s"
-  version = "3.7.3"
+  version = "3.7.5"
   issuer  = etcd_step_ca.main.issuer
   nodes   = local.nodes
 }
@@ -24,7 +24,7 @@ resource "etcd_cluster" "k8s" {
 # Each additional cluster needs its own two ports, and can have its own version and tuning.
 resource "etcd_cluster" "events" {
   name                = "events"
-  version             = "3.6.16"
+  version             = "3.6.18"
   issuer              = etcd_step_ca.main.issuer
   nodes               = local.nodes
   client_port         = 2479

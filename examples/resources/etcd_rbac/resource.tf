@@ -39,7 +39,7 @@ resource "etcd_client_certificate" "app" {
 
 resource "etcd_cluster" "shared" {
   name       = "shared"
-  version    = "3.7.3"
+  version    = "3.7.5"
   issuer     = etcd_step_ca.main.issuer
   admin_user = "root"
 

@@ -15,7 +15,7 @@ resource "etcd_snapshot" "all" {
 
 resource "etcd_cluster" "k8s" {
   name    = "k8s"
-  version = "3.7.3"
+  version = "3.7.5"
   issuer  = etcd_step_ca.main.issuer
 
   nodes = {

@@ -14,6 +14,9 @@ pub struct Generation {
     pub digests: Digests,
     /// The user, machine and working directory of that update.
     pub by: String,
+    /// That configuration is of a cluster, and sets no `version`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_default_version: bool,
 }
 
 /// What identifies a configuration.

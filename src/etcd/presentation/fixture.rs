@@ -18,7 +18,7 @@ pub(crate) fn healthy(name: &str) -> Cluster {
         client_url: format!("https://10.0.1.1{number}:2379"),
         zone: None,
         role: if number == 1 { "leader" } else { "follower" },
-        version: "3.5.35".to_owned(),
+        version: "3.5.37".to_owned(),
         database_bytes: 21 << 20,
         up_since: Some(Timestamp(NOW.0 - 59 * MINUTE_MS)),
     };
@@ -28,7 +28,7 @@ pub(crate) fn healthy(name: &str) -> Cluster {
         tolerated_failures: 1,
         zones: planner::zones::ZoneTolerance::default(),
         leader: Some("1".to_owned()),
-        versions: vec!["3.5.35".to_owned()],
+        versions: vec!["3.5.37".to_owned()],
         database_bytes: 21 << 20,
         quota_bytes: 2 << 30,
         next_expiry: Some(Expiry {

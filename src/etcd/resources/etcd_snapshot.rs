@@ -60,7 +60,8 @@ pub(crate) struct Config {
     /// Arbitrary map of strings. Changing it takes a new snapshot.
     #[tf(optional)]
     pub(crate) triggers: Map<String>,
-    /// Key of the node on whose host to store the snapshot, under `/var/lib/etcd/backups`. The
+    /// Key of the node on whose host to store the snapshot, under `/var/lib/etcd-members/backups`,
+    /// or `/var/lib/etcd/backups` if the cluster's data is in that directory. The
     /// snapshot is lost with that host. Conflicts with `s3` and `directory`.
     #[tf(optional)]
     pub(crate) node: Attr<String>,

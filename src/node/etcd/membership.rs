@@ -10,6 +10,7 @@ use tokio::time::timeout;
 use crate::{
     client::{self, etcd_failed},
     failure::Failed,
+    files::atomic,
     files::{bounded, root::Root},
     observe::etcd_member,
     proto::{
@@ -18,6 +19,7 @@ use crate::{
     },
     remove,
     state::ledger::{ItemKind, Ledger, Ownership},
+    state::lock,
     system::{latency::SLOW_TIMEOUT, unit},
 };
 
@@ -164,7 +166,10 @@ pub(crate) fn set_data_aside(
     request: &SetDataAsideRequest,
     operator: &str,
 ) -> Result<String, Failed> {
-    let SetDataAsideRequest { owner, path, unit, now_ms, is_unmanaged } = request;
+    let SetDataAsideRequest { owner, path, unit, now_ms, is_unmanaged, destination } = request;
+    if !destination.is_empty() {
+        return rename_data(root, request, operator).map(|()| destination.clone());
+    }
     let is_created = if *is_unmanaged {
         check_unused(root, owner, path)?;
         true
@@ -176,6 +181,34 @@ pub(crate) fn set_data_aside(
         crate::state::set_aside::record(root, owner, copy, operator)?;
     }
     Ok(moved_to.unwrap_or_default())
+}
+
+/// Renames a stopped member's directory. The ledger lists both paths meanwhile, so the data has an
+/// owner after any interruption.
+fn rename_data(root: &Root, request: &SetDataAsideRequest, operator: &str) -> Result<(), Failed> {
+    let SetDataAsideRequest { owner, path, unit, destination, .. } = request;
+    let (from, to) = (root.checked_path(path)?, root.checked_path(destination)?);
+    let _lock = lock::host(root, operator)?;
+    let mut ledger = Ledger::load(root)?;
+    match ledger.ownership(destination, owner) {
+        Ownership::Other(other) => return Err(Failed::conflict(destination, other)),
+        Ownership::Shared => return Err(Failed::conflict(destination, "several owners")),
+        // An earlier attempt has renamed it.
+        Ownership::Own if !from.exists() && to.exists() => {}
+        Ownership::Own | Ownership::Unknown => {
+            check_stopped_data(root, owner, path, unit)?;
+            if let Some(items) = ledger.owners.get_mut(owner).map(|entry| &mut entry.items) {
+                items.insert(destination.clone(), items[path].clone());
+            }
+            ledger.save(root)?;
+            // This fails if the destination has any content.
+            atomic::rename(&from, &to).map_err(|error| Failed::io("renaming", &from, &error))?;
+        }
+    }
+    if let Some(entry) = ledger.owners.get_mut(owner) {
+        entry.items.remove(path);
+    }
+    ledger.save(root)
 }
 
 /// Refuses a directory that the ledger lists, or whose database an etcd has open.

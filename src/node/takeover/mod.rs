@@ -140,11 +140,12 @@ fn check_not_owned_by_others(
 /// Checks for errors that would otherwise appear only after the member is stopped, or would move
 /// another etcd's data.
 fn check_stop(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
-    let TakeOverRequest { unit, from, .. } = request;
-    if from != member::HOME
-        && let Ok(home) = fs::symlink_metadata(root.at(member::HOME))
+    let TakeOverRequest { unit, from, to, .. } = request;
+    let home = member::home_of(to);
+    if from != home
+        && let Ok(found) = fs::symlink_metadata(root.at(home))
     {
-        ensure::check_not_unmanaged_data(root, member::HOME, &home)?;
+        ensure::check_not_unmanaged_data(root, home, &found)?;
     }
     let Ok(data) = fs::symlink_metadata(root.at(from).join(MEMBER)) else {
         return Ok(());

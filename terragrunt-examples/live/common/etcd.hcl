@@ -9,7 +9,7 @@ locals {
   }
 
   # For the clusters that set no version of their own.
-  # etcd_version = "3.7.3"
+  # etcd_version = "3.7.5"
 
   # The CA runs on the first node, with a standby on the second, in another zone. ca_nodes gives it other hosts.
   # ca_active_node = "2"

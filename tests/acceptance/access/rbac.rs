@@ -271,7 +271,7 @@ impl Scene {
             systemctl start etcd-backup-demo defragment-etcd-demo; find /srv/backups -name '*.age' \
                       | grep .";
         hosts[0].root_text(&["sh", "-ec", timers])?;
-        let lose = "systemctl stop etcd-demo-3; rm -r /var/lib/etcd/etcd-demo-3/member";
+        let lose = "systemctl stop etcd-demo-3; rm -r /var/lib/etcd-members/etcd-demo-3/member";
         hosts[2].root_text(&["sh", "-ec", lose])?;
         self.configure_cluster(&format!("{ADMINISTRATOR}\nrestart_trigger = \"1\""))?;
         while_writing(&[1, 2, 3].map(|number| self.site.member(number)), || {
@@ -343,7 +343,7 @@ mod soak {
         for words in ["user add root:secret", "user grant-role root root", "auth enable"] {
             member.etcdctl(&words.split(' ').collect::<Vec<_>>())?;
         }
-        let lose = "systemctl stop etcd-demo-3; rm -r /var/lib/etcd/etcd-demo-3/member";
+        let lose = "systemctl stop etcd-demo-3; rm -r /var/lib/etcd-members/etcd-demo-3/member";
         site.hosts()[2].root_text(&["sh", "-ec", lose])?;
         site.plan()?.expect_output("set admin_user = \"root\" instead");
         site.write("main.tf", &site.with("admin_user = \"root\"")?)?;

@@ -39,7 +39,7 @@ fn a_local_user_cannot_inject_output_or_block_renewals() -> Outcome {
         "flock --nonblock /run/etcd-node/locks true",
         "flock --nonblock /run/etcd-node/locks/host.lock true",
         "cat /etc/etcd/ssl/*.key /etc/etcd/*.yaml",
-        "ls /var/lib/etcd/etcd-demo-1",
+        "ls /var/lib/etcd-members/etcd-demo-1",
     ] {
         let argv = ["runuser", "-u", "eve", "--", "sh", "-ec", script];
         assert_error(host.root_text(&argv), "Permission denied");

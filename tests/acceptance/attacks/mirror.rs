@@ -12,9 +12,9 @@ use tests::{Outcome, Site};
 
 use crate::transport::downloads::Mirror;
 
-const RELEASE: &str = "etcd/v3.5.35";
-const NAME: &str = "etcd-v3.5.35-linux-amd64";
-const BINARY: &str = "/opt/etcd/3.5.35/etcd";
+const RELEASE: &str = "etcd/v3.7.5";
+const NAME: &str = "etcd-v3.7.5-linux-amd64";
+const BINARY: &str = "/opt/etcd/3.7.5/etcd";
 const POISON: &str = "poison";
 
 /// Copies the archives of a good mirror, and substitutes a different but working etcd.
@@ -74,7 +74,7 @@ mod soak {
         site.set(&site.quickstart())?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
-        plan.expect_output("/opt/etcd/3.5.35 was extracted from an archive with SHA-256");
+        plan.expect_output("/opt/etcd/3.7.5 was extracted from an archive with SHA-256");
         plan.expect_output(
             "restart nodes 1, 2, 3 one at a time (the leader last); the cluster \
              keeps serving, unless another member fails",

@@ -7,9 +7,9 @@ use tests::{Outcome, Site};
 /// What the user of another cluster tries on the first member, whose process is `$pid`.
 const TRIES: [&str; 7] = [
     "cat /etc/etcd/ssl/etcd-demo-1-server.key",
-    "ls /var/lib/etcd/etcd-demo-1/member",
+    "ls /var/lib/etcd-members/etcd-demo-1/member",
     "cat /proc/$pid/environ",
-    "ls /proc/$pid/root/var/lib/etcd/etcd-demo-1/member",
+    "ls /proc/$pid/root/var/lib/etcd-members/etcd-demo-1/member",
     "cat /proc/$pid/root/etc/etcd/ssl/etcd-demo-1-peer.key",
     "kill -0 $pid",
     MEMORY,

@@ -7,7 +7,7 @@ use property::assert_error;
 use serde_json::json;
 use tests::{Outcome, Site};
 
-const DATA: &str = "/var/lib/etcd/etcd-demo-1";
+const DATA: &str = "/var/lib/etcd-members/etcd-demo-1";
 
 /// Another user's files, and files of the same names in the member's data directory. Root owns the
 /// latter, as after a restore, so an apply must chown each one, which leaves time for every swap.
@@ -34,15 +34,15 @@ while (1) {
 /// Directories as other tools leave them for an existing etcd user.
 const FORMER: &str = "
 groupadd --system etcd
-useradd --system --gid etcd --home-dir /var/lib/etcd --no-create-home former
-mkdir -p /opt/bin /opt/etcd /opt/step /opt/step-ca /etc/etcd/ssl /var/lib/etcd
-chown -R former:etcd /opt/bin /opt/etcd /opt/step /opt/step-ca /etc/etcd /var/lib/etcd
+useradd --system --gid etcd --home-dir /var/lib/etcd-members --no-create-home former
+mkdir -p /opt/bin /opt/etcd /opt/step /opt/step-ca /etc/etcd/ssl /var/lib/etcd-members
+chown -R former:etcd /opt/bin /opt/etcd /opt/step /opt/step-ca /etc/etcd /var/lib/etcd-members
 chmod 0750 /opt && chgrp etcd /opt
 ";
 
 /// More nested directories than a process can hold open.
 const DEEP: &str = r#"
-cd /var/lib/etcd/etcd-demo-1/member
+cd /var/lib/etcd-members/etcd-demo-1/member
 perl -e 'for (1..3000) { mkdir "deeper" and chdir "deeper" or die }'
 "#;
 
@@ -101,7 +101,8 @@ mod soak {
         host.root_text(&["sh", "-ec", FORMER])?;
         site.apply()?.expect_ok();
         // Write access to any of these would allow replacing other users' binaries, keys and data.
-        let theirs = "find /opt /etc/etcd /var/lib/etcd -type d ( -user former -o -perm /022 )";
+        let theirs =
+            "find /opt /etc/etcd /var/lib/etcd-members -type d ( -user former -o -perm /022 )";
         let theirs: Vec<&str> = theirs.split(' ').collect();
         assert_eq!(host.root_text(&theirs)?, "");
         site.expect_no_change()?;
@@ -120,9 +121,9 @@ mod soak {
 
         // The member cannot plant files for root next to its data directory.
         for script in [
-            "ln -s /etc/cron.daily /var/lib/etcd/deleted",
-            "ln -s /etc /var/lib/etcd/etcd-next-1",
-            "mv /var/lib/etcd/etcd-demo-1 /var/lib/etcd/etcd-next-1",
+            "ln -s /etc/cron.daily /var/lib/etcd-members/deleted",
+            "ln -s /etc /var/lib/etcd-members/etcd-next-1",
+            "mv /var/lib/etcd-members/etcd-demo-1 /var/lib/etcd-members/etcd-next-1",
             "touch /etc/etcd/ssl/x",
         ] {
             assert_error(attacker.does(script), "Permission denied");
@@ -139,13 +140,13 @@ mod soak {
 
         // Older builds let the member own the parent directory. Its leftovers are rejected and
         // reported.
-        host.root_text(&["chown", &attacker.user, "/var/lib/etcd"])?;
-        attacker.does("ln -s /etc/cron.daily /var/lib/etcd/deleted")?;
+        host.root_text(&["chown", &attacker.user, "/var/lib/etcd-members"])?;
+        attacker.does("ln -s /etc/cron.daily /var/lib/etcd-members/deleted")?;
         let refused = site.destroy()?;
         assert_eq!(refused.code, 1, "{refused}");
-        refused.expect_output("/var/lib/etcd/deleted");
+        refused.expect_output("/var/lib/etcd-members/deleted");
         expect_theirs(host)?;
-        host.root_text(&["rm", "/var/lib/etcd/deleted"])?;
+        host.root_text(&["rm", "/var/lib/etcd-members/deleted"])?;
         attacker.does(DEEP)?;
 
         attacker.exchanges(|| {
@@ -155,7 +156,7 @@ mod soak {
         expect_theirs(host)?;
         site.destroy()?.expect_ok();
         expect_theirs(host)?;
-        host.root_text(&["rm", "-r", "/var/lib/etcd/deleted"])?;
+        host.root_text(&["rm", "-r", "/var/lib/etcd-members/deleted"])?;
         site.down()
     }
 }

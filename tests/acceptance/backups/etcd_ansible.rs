@@ -16,7 +16,8 @@ const WITH_KMS: &str = "2026/12/demo-2026-12-26_12-28-23-online-snapshot.db.kms"
 const OFFLINE: &str = "2026/12/demo-2026-12-26_12-30-00-offline-snapshot.db.enc";
 
 /// What etcd-ansible does when the cluster is unhealthy.
-const COPY: &str = "cd /root; cp /var/lib/etcd/etcd-demo-1/member/snap/db db; sha256sum db > \
+const COPY: &str =
+    "cd /root; cp /var/lib/etcd-members/etcd-demo-1/member/snap/db db; sha256sum db > \
                     db.sha256
 openssl enc -aes-256-cbc -salt -pbkdf2 -iter 100000 -pass pass:sesame -in db -out db.enc";
 

@@ -78,7 +78,7 @@ fn a_restore_equals_that_of_etcdutl_on_every_minor_version() -> Outcome {
         Ok(host.root_text(&[&command, words].concat())?)
     };
     let main = site.with("version = \"VERSION\"\nRESTORE")?;
-    for version in ["3.5.35", "3.6.16", "3.7.3"] {
+    for version in ["3.5.37", "3.6.18", "3.7.5"] {
         let apply = |restore: &str| -> Outcome {
             site.write("main.tf", &main.replace("VERSION", version).replace("RESTORE", restore))?;
             site.apply()?.expect_ok();

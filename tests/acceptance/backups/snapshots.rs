@@ -60,7 +60,7 @@ fn snapshots_are_taken_on_demand_and_before_destroy() -> Outcome {
     site.write("main.tf", &(former.clone() + &on_host))?;
     site.apply()?.expect_ok();
     let path = site.state("etcd_snapshot.here")?["path"].clone();
-    let path = format!("/var/lib/etcd/backups/demo/{}", path.as_str().ok_or("a path")?);
+    let path = format!("/var/lib/etcd-members/backups/demo/{}", path.as_str().ok_or("a path")?);
     let facts = site.hosts()[0].root_text(&["stat", "-c", "%U %a", &path])?;
     assert_eq!(facts, "root 600");
 

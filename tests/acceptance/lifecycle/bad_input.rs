@@ -60,8 +60,8 @@ const ERRORS: [Case; 20] = [
         "\"b\" =",
     ),
     case("host = \"10.1.1.2\"", "host = \"10.1.1.1\"", &["Two nodes on one host"], "\"b\" ="),
-    case("version = \"3.5.35\"", "version = \"3.4.1\"", &["Unsupported version"], "version = "),
-    case("version = \"3.5.35\"", "version = \"new\"", &["Invalid version"], "version = "),
+    case("version = \"3.5.37\"", "version = \"3.4.1\"", &["Unsupported version"], "version = "),
+    case("version = \"3.5.37\"", "version = \"new\"", &["Invalid version"], "version = "),
     case(
         "election_timeout_ms = 1000",
         "election_timeout_ms = 400",
@@ -123,9 +123,9 @@ const ERRORS: [Case; 20] = [
 
 const WARNINGS: [Case; 3] = [
     case("\"c\" = { host = \"10.1.1.3\" }", "", &["Even number of members"], "nodes = {"),
-    case("version = \"3.5.35\"", "version = \"3.5.21\"", &["known vulnerabilities"], "version = "),
+    case("version = \"3.5.37\"", "version = \"3.5.21\"", &["known vulnerabilities"], "version = "),
     case(
-        "version = \"3.5.35\"",
+        "version = \"3.5.37\"",
         "version = \"3.5.99\"",
         &["newer than this provider"],
         "version = ",
@@ -141,7 +141,7 @@ resource "etcd_step_ca" "main" {
 resource "etcd_cluster" "k8s" {
   name = "k8s"
   issuer = etcd_step_ca.main.issuer
-  version = "3.5.35"
+  version = "3.5.37"
   client_port = 2379
   heartbeat_interval_ms = 100
   election_timeout_ms = 1000

@@ -283,7 +283,7 @@ resource "etcd_cluster" "second" {{
         site.run(&["destroy", "-auto-approve", "-no-color", "-target=etcd_cluster.demo"])?
             .expect_ok();
         for host in site.hosts() {
-            host.root_text(&["test", "-x", "/opt/bin/etcd-3.5.35"])?;
+            host.root_text(&["test", "-x", "/opt/bin/etcd-3.7.5"])?;
             host.root_text(&["systemctl", "restart", "--no-block", "etcd-second-*"])?;
         }
         let member = Member {
@@ -327,11 +327,11 @@ resource "etcd_cluster" "second" {{
         expect_all_healthy(&site);
         // Only updates change members that have started.
         site.write("main.tf", &text)?;
-        site.write("main.tf", &site.with("version = \"3.6.16\"")?)?;
+        site.write("main.tf", &site.with("version = \"3.6.18\"")?)?;
         for run in [site.plan()?, site.apply()?] {
             assert_eq!(run.code, 1, "{run}");
             run.expect_output("An unfinished creation of cluster demo used other settings");
-            run.expect_output("set version = \"3.5.35\"");
+            run.expect_output("set version = \"3.7.5\"");
         }
         expect_all_healthy(&site);
         // The remedy in the message works.

@@ -143,7 +143,7 @@ resource "etcd_cluster" "{name}" {{
         site.expect_no_change()?;
         assert_eq!(trusted(host)?, trust, "our CA must not be in the system trust store");
         let members =
-            [("k8s", 2379, "3.5.35"), ("events", 2479, "3.6.16"), ("config", 2579, "3.7.3")].map(
+            [("k8s", 2379, "3.5.37"), ("events", 2479, "3.6.18"), ("config", 2579, "3.7.5")].map(
                 |(cluster, port, version)| {
                     (Member { host, cluster, key: "1", port, other_port: None }, version)
                 },

@@ -44,7 +44,7 @@ mod soak {
             quickstart.split_once("resource \"etcd_cluster\"").ok_or("no cluster")?;
         site.write("main.tf", with_ca)?;
         // The clusters start with an older default, which is then upgraded.
-        let map = code(GUIDE, "## One map", "terraform")?.concat().replace("3.7.3", "3.5.35");
+        let map = code(GUIDE, "## One map", "terraform")?.concat().replace("3.7.5", "3.5.37");
         site.write("map.tf", &map.replace("snapshot_count", "snapshots"))?;
         site.init()?;
         site.plan()?.expect_output("Unknown settings: snapshots");
@@ -56,7 +56,7 @@ mod soak {
         let broken = "cd /etc/systemd/system && systemctl stop etcd-events-1 && mkdir \
                       etcd-events-1.service.d && printf '[Service]\\nExecStartPre=false\\n' > \
                       etcd-events-1.service.d/no.conf && systemctl daemon-reload";
-        let map = map.replace("3.5.35", "3.6.16").replace("20000", "30000");
+        let map = map.replace("3.5.37", "3.6.18").replace("20000", "30000");
         unnoticed(&k8s, || {
             site.hosts()[0].root_text(&["sh", "-c", broken])?;
             site.write("map.tf", &map)?;
@@ -78,7 +78,7 @@ mod soak {
             Ok(())
         })?;
         for member in [&k8s[0], &events[0]] {
-            assert!(member.etcdctl(&["endpoint", "status"])?.contains("3.6.16"));
+            assert!(member.etcdctl(&["endpoint", "status"])?.contains("3.6.18"));
         }
         site.expect_no_change()?;
 

@@ -17,7 +17,7 @@ const ADDRESSES: [&str; 4] = ["10.0.1.10", "10.0.1.11", "10.0.1.12", "10.0.1.14"
 
 /// What differs in each run, and the example that the guides show instead.
 const EXAMPLES: [(&str, &str); 5] = [
-    (r"install etcd [\d.]+", "install etcd 3.7.3"),
+    (r"install etcd [\d.]+", "install etcd 3.7.5"),
     (r"\d{4}/\d\d/\d{8}T\d{6}Z", "2026/12/20261221T140000Z"),
     (r"\b[0-9a-f]{11,16}\b", "5b073761f889a48a"),
     (r"\bdemo\b", "k8s"),

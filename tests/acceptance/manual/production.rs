@@ -58,7 +58,7 @@ mod soak {
             .expect_ok();
 
         let [member, client] = [&site.hosts()[0], &site.hosts()[3]];
-        let etcdctl = member.root_directory().join("opt/etcd/3.7.3/etcdctl");
+        let etcdctl = member.root_directory().join("opt/etcd/3.7.5/etcdctl");
         fs::copy(etcdctl, client.root_directory().join("usr/local/bin/etcdctl"))?;
         let connect = code("docs/guides/getting-started.md", "## 7.", "shell")?;
         let get = |key: &str| {

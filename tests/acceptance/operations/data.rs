@@ -7,6 +7,7 @@ use tests::{
     Outcome, Site,
     cluster::{until, while_writing},
     page::code,
+    shell,
 };
 
 /// A script that changes the value `evergreen` in the database of a running member.
@@ -18,17 +19,65 @@ pub(crate) fn flip_byte(data: &str) -> String {
 }
 
 #[test]
+fn one_restart_patches_a_default_version_and_leaves_the_directory_of_kubeadm() -> Outcome {
+    let site =
+        Site::prepared("leave-home", vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
+    let everywhere =
+        |script: &str| site.hosts().iter().try_for_each(|host| shell(host, script).map(drop));
+    let members = [1, 2, 3].map(|number| site.member(number));
+    let starts = || -> Result<Vec<usize>, Box<dyn std::error::Error>> {
+        let journal = |host| shell(host, "journalctl -o cat -u 'etcd-demo-?.service'");
+        site.hosts()
+            .iter()
+            .map(|host| Ok(journal(host)?.matches("Starting etcd-").count()))
+            .collect()
+    };
+    // The default would ignore this disk.
+    let defaults = site.with("")?;
+    shell(members[1].host, "mkdir /var/lib/etcd; mount -t tmpfs data /var/lib/etcd")?;
+    site.plan()?.expect_output("Cluster demo needs an explicit data_dir");
+    shell(members[1].host, "umount /var/lib/etcd; rmdir /var/lib/etcd")?;
+
+    site.write("main.tf", &site.with("version = \"3.5.35\"\ndata_dir = \"/var/lib/etcd\"")?)?;
+    site.apply()?.expect_ok();
+    members[0].etcdctl(&["put", "color", "green"])?;
+    shell(members[0].host, "touch /usr/bin/kubeadm")?;
+    site.expect_no_change()?;
+    site.tool(&["status"])?.expect_output("`kubeadm reset` on");
+
+    site.write("main.tf", &defaults)?;
+    while_writing(&members, || {
+        let applied = site.apply()?;
+        applied.expect_ok();
+        applied.expect_output("as etcd 3.5.37, with the data directory renamed into");
+        Ok(())
+    })?;
+    assert_eq!(starts()?, [2; 3]);
+    site.expect_no_change()?;
+
+    everywhere("rm -r /var/lib/etcd; systemctl restart --no-block 'etcd-demo-?.service'")?;
+    for member in &members {
+        until("the member serves its data", || {
+            member.etcdctl(&["get", "color"]).is_ok_and(|value| value.contains("green"))
+        })?;
+        assert!(member.etcdctl(&["endpoint", "status"])?.contains("3.5.37"));
+    }
+    site.expect_no_change()?;
+    site.down()
+}
+
+#[test]
 fn a_corrupt_member_is_rebuilt_from_the_others() -> Outcome {
     let site =
         Site::prepared("corrupt", vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
     site.write(
         "main.tf",
-        &site.with("version = \"3.5.35\"\n extra_options = { corrupt-check-time = \"2s\" }")?,
+        &site.with("version = \"3.5.37\"\n extra_options = { corrupt-check-time = \"2s\" }")?,
     )?;
     site.apply()?.expect_ok();
     let (first, second) = (site.member(1), site.member(2));
     first.etcdctl(&["put", "color", "evergreen"])?;
-    let flip = &flip_byte("/var/lib/etcd/etcd-demo-2");
+    let flip = &flip_byte("/var/lib/etcd-members/etcd-demo-2");
     until("etcd finds the flipped byte", || {
         second.host.root_text(&["sh", "-c", flip]).is_ok()
             && first.etcdctl(&["alarm", "list"]).is_ok_and(|alarms| alarms.contains("CORRUPT"))
@@ -74,9 +123,9 @@ mod soak {
         })?;
         let is_there = "ls /srv/etcd/etcd-demo-$0/member/snap/db \
                         /srv/etcd-wal/etcd-demo-$0.wal/wal/*.wal; test ! -e \
-                        /srv/etcd/etcd-demo-$0/member/wal; test ! -e /var/lib/etcd/etcd-demo-$0";
+                        /srv/etcd/etcd-demo-$0/member/wal; test ! -e /var/lib/etcd-members/etcd-demo-$0";
         everywhere(is_there)?;
-        everywhere("ls /var/lib/etcd/deleted/etcd-demo-$0-*/member/snap/db")?;
+        everywhere("ls /var/lib/etcd-members/deleted/etcd-demo-$0-*/member/snap/db")?;
         site.expect_no_change()?;
 
         // A member with a WAL but no database does not start. Its data directory is a separate file

@@ -43,14 +43,14 @@ const CASES: [Case; 22] = [
         messages: &["timer step-renew-demo-server.timer is stopped"],
     },
     Case {
-        script: "printf x >> /opt/etcd/3.5.35/etcdctl",
-        messages: &["/opt/etcd/3.5.35/etcdctl differs from the binary that was installed"],
+        script: "printf x >> /opt/etcd/3.7.5/etcdctl",
+        messages: &["/opt/etcd/3.7.5/etcdctl differs from the binary that was installed"],
     },
     Case {
-        script: "cp /opt/etcd/3.5.35/etcd /root/other && printf x >> /root/other && mv \
-                 /root/other /opt/etcd/3.5.35/etcd && systemctl restart etcd-demo-2",
+        script: "cp /opt/etcd/3.7.5/etcd /root/other && printf x >> /root/other && mv \
+                 /root/other /opt/etcd/3.7.5/etcd && systemctl restart etcd-demo-2",
         messages: &[
-            "/opt/etcd/3.5.35/etcd differs from the binary that was installed",
+            "/opt/etcd/3.7.5/etcd differs from the binary that was installed",
             "etcd-demo-2.service is not running the installed binary",
             "restart node 2; ",
         ],
@@ -95,42 +95,42 @@ const CASES: [Case; 22] = [
         messages: &["which renews certificates, is missing", "prepare the host of node 2"],
     },
     Case {
-        script: "rm /opt/bin/etcd-3.5.35 && chmod 0700 /opt/bin",
-        messages: &["/opt/bin/etcd-3.5.35 is missing", "/opt/bin has mode 0700"],
+        script: "rm /opt/bin/etcd-3.7.5 && chmod 0700 /opt/bin",
+        messages: &["/opt/bin/etcd-3.7.5 is missing", "/opt/bin has mode 0700"],
     },
     Case {
-        script: "ln -sfn /bin/true /opt/bin/etcd-3.5.35",
-        messages: &["/opt/bin/etcd-3.5.35 does not point to /opt/etcd/3.5.35/etcd"],
+        script: "ln -sfn /bin/true /opt/bin/etcd-3.7.5",
+        messages: &["/opt/bin/etcd-3.7.5 does not point to /opt/etcd/3.7.5/etcd"],
     },
     // As after a restore by root.
     Case {
-        script: "systemctl stop etcd-demo-2 && chown -R root:root /var/lib/etcd/etcd-demo-2",
+        script: "systemctl stop etcd-demo-2 && chown -R root:root /var/lib/etcd-members/etcd-demo-2",
         messages: &[
-            "/var/lib/etcd/etcd-demo-2 has mode 0700 and owner root, expected 0700 and etcd",
+            "/var/lib/etcd-members/etcd-demo-2 has mode 0700 and owner root, expected 0700 and etcd",
             "start node 2",
         ],
     },
     Case {
-        script: "chown root:root /var/lib/etcd/etcd-demo-2/member/wal && systemctl kill -s KILL \
+        script: "chown root:root /var/lib/etcd-members/etcd-demo-2/member/wal && systemctl kill -s KILL \
                  etcd-demo-2",
-        messages: &["/var/lib/etcd/etcd-demo-2/member/wal is not owned by etcd"],
+        messages: &["/var/lib/etcd-members/etcd-demo-2/member/wal is not owned by etcd"],
     },
     // It causes a crash only at the next start. Until then this is the only sign.
     Case {
-        script: "chmod 0 /opt/etcd/3.5.35/etcd && chmod 0700 /opt/etcd /etc/etcd /etc/etcd/ssl && \
-                 chown nobody /var/lib/etcd",
+        script: "chmod 0 /opt/etcd/3.7.5/etcd && chmod 0700 /opt/etcd /etc/etcd /etc/etcd/ssl && \
+                 chown nobody /var/lib/etcd-members",
         messages: &[
-            "/opt/etcd/3.5.35/etcd has mode 0000 and owner root, expected 0755 and root",
+            "/opt/etcd/3.7.5/etcd has mode 0000 and owner root, expected 0755 and root",
             "/opt/etcd has mode 0700",
             "/etc/etcd has mode 0700",
             "/etc/etcd/ssl has mode 0700",
-            "/var/lib/etcd has mode 0711 and owner nobody",
+            "/var/lib/etcd-members has mode 0711 and owner nobody",
         ],
     },
     Case {
-        script: "chmod 0 /opt/etcd/3.5.35/etcd && chmod 0700 /etc/etcd && systemctl kill -s KILL \
+        script: "chmod 0 /opt/etcd/3.7.5/etcd && chmod 0700 /etc/etcd && systemctl kill -s KILL \
                  etcd-demo-2",
-        messages: &["/opt/etcd/3.5.35/etcd has mode 0000", "/etc/etcd has mode 0700"],
+        messages: &["/opt/etcd/3.7.5/etcd has mode 0000", "/etc/etcd has mode 0700"],
     },
 ];
 

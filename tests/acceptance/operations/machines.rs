@@ -132,7 +132,7 @@ mod soak {
         let [first, second, third] = [0, 1, 2].map(|index| &site.hosts()[index]);
         etcdctl(&site, "put key value")?;
         readdress(&site, [first.address(), spare_address(second), spare_address(third)])?;
-        shell(second, "systemctl stop etcd-demo-2; rm -r /var/lib/etcd/etcd-demo-2/*")?;
+        shell(second, "systemctl stop etcd-demo-2; rm -r /var/lib/etcd-members/etcd-demo-2/*")?;
         let applied = site.apply()?;
         applied.expect_ok();
         applied.expect_output("remove the member of node 2, whose data is lost");
@@ -147,7 +147,7 @@ mod soak {
         let site = Site::prepared("downgrade", vec![HostSpec::new(Release::Bookworm); 4])?
             .with_helper()?;
         on(&site, &[1, 2, 3])?;
-        let newer = site.with("version = \"3.6.16\"")?;
+        let newer = site.with("version = \"3.6.18\"")?;
         site.write("main.tf", &newer)?;
         site.apply()?.expect_ok();
         until("the downgrade is enabled", || etcdctl(&site, "downgrade enable 3.5").is_ok())?;
@@ -158,7 +158,7 @@ mod soak {
         site.hosts()[2].kill()?;
         until("the others have a leader", || etcdctl(&site, "get key").is_ok())?;
         on(&site, &[1, 2, 4])?;
-        site.write("main.tf", &newer.replace("3.6.16", "3.5.35"))?;
+        site.write("main.tf", &newer.replace("3.6.18", "3.5.37"))?;
         site.apply()?.expect_ok();
         site.expect_no_change()?;
         site.down()

@@ -135,7 +135,7 @@ resource "etcd_cluster" "demo" {{
                 "peer_url": format!("https://etcd{number}.example:2380"),
                 "client_url": format!("https://etcd{number}.example:2379"),
                 "unit": format!("{member}.service"),
-                "data_directory": format!("/var/lib/etcd/{member}"),
+                "data_directory": format!("/var/lib/etcd-members/{member}"),
                 "configuration_file": format!("/etc/etcd/{member}-conf.yaml"),
                 "client_certificate": {
                     "ca_file": "/etc/etcd/ssl/main-root_ca.crt",

@@ -112,10 +112,10 @@ fn a_cluster_with_two_networks_is_created_upgraded_grown_and_recovered() -> Outc
     let hosts = site.hosts();
     add_client_network(&site)?;
     let nodes = nodes_of(&site, "## A network for clients")?;
-    configure(&site, &nodes, "version = \"3.6.16\"\n http_gateway = true")?;
+    configure(&site, &nodes, "version = \"3.6.18\"\n http_gateway = true")?;
     site.init()?;
     apply(&site)?;
-    let etcdctl = hosts[0].root_directory().join("opt/etcd/3.6.16/etcdctl");
+    let etcdctl = hosts[0].root_directory().join("opt/etcd/3.6.18/etcdctl");
     fs::copy(etcdctl, hosts[4].root_directory().join("usr/local/bin/etcdctl"))?;
     client(&site, "put color green")?;
     expect_served(&site, 3)?;
@@ -136,7 +136,7 @@ fn a_cluster_with_two_networks_is_created_upgraded_grown_and_recovered() -> Outc
     hosts[1].root_text(&[HELPER, "drain"])?;
     hosts[1].root_text(&[HELPER, "resume"])?;
 
-    let upgraded = "version = \"3.7.3\"\n http_gateway = true";
+    let upgraded = "version = \"3.7.5\"\n http_gateway = true";
     configure(&site, &nodes, upgraded)?;
     apply(&site)?;
     let fourth = format!(
@@ -158,7 +158,7 @@ fn a_cluster_with_two_networks_is_created_upgraded_grown_and_recovered() -> Outc
     for key in [3, 4] {
         shell(
             &hosts[key - 1],
-            &format!("systemctl stop etcd-demo-{key}; rm -r /var/lib/etcd/etcd-demo-{key}"),
+            &format!("systemctl stop etcd-demo-{key}; rm -r /var/lib/etcd-members/etcd-demo-{key}"),
         )?;
     }
     let recovery = "restore {\n from = \"member:1\"\n trigger = \"once\"\n }";

@@ -121,7 +121,7 @@ mod soak {
         apply.expect_ok();
         apply.expect_output("etcd has no user demo.client.etcd.internal");
         site.expect_no_change()?;
-        let lose = "systemctl stop etcd-demo-3; rm -r /var/lib/etcd/etcd-demo-3/member";
+        let lose = "systemctl stop etcd-demo-3; rm -r /var/lib/etcd-members/etcd-demo-3/member";
         site.hosts()[2].root_text(&["sh", "-ec", lose])?;
         let add = ["user", "add", "demo.client.etcd.internal", "--no-password"];
         let grant = ["user", "grant-role", "demo.client.etcd.internal", "root"];
@@ -188,7 +188,7 @@ mod soak {
         }
         let cause = "db3.test, the advertised name of node 3";
         site.plan()?.expect_output(cause);
-        let wipe = "systemctl stop etcd-demo-3; rm -r /var/lib/etcd/etcd-demo-3/member";
+        let wipe = "systemctl stop etcd-demo-3; rm -r /var/lib/etcd-members/etcd-demo-3/member";
         site.hosts()[2].root_text(&["sh", "-ec", wipe])?;
         soon(&site)?.expect_output(&format!("cannot join: {cause}"));
         assert_eq!(site.member(1).etcdctl(&["member", "list"])?, members);

@@ -13,7 +13,7 @@ find /etc/systemd/system /etc/tmpfiles.d -name '*-demo*' -delete
 rm -rf /etc/etcd /etc/etcd-node /opt/etcd /opt/step /opt/bin /opt/etcd-node /var/lib/etcd-node
 systemctl daemon-reload
 userdel etcd-demo
-chown 4242:4242 /var/lib/etcd
+chown 4242:4242 /var/lib/etcd-members
 ";
 
 /// Removes members from the member list, as an operator does to save a degraded cluster.
@@ -68,8 +68,9 @@ fn recovers_from_quorum_loss_with_the_last_member() -> Outcome {
     let put: serde_json::Value = serde_json::from_str(&put)?;
     let next = format!("--rev={}", put["header"]["revision"].as_i64().ok_or("a revision")? + 1);
     for (host, key) in site.hosts()[1..].iter().zip(["2", "3"]) {
-        let script =
-            format!("systemctl stop etcd-demo-{key}; rm -r /var/lib/etcd/etcd-demo-{key}/*");
+        let script = format!(
+            "systemctl stop etcd-demo-{key}; rm -r /var/lib/etcd-members/etcd-demo-{key}/*"
+        );
         host.root_text(&["sh", "-ec", &script])?;
     }
     let apply = site.apply()?;
@@ -119,8 +120,12 @@ mod soak {
         site.write("main.tf", &site.with(block)?)?;
         let apply = site.apply()?;
         apply.expect_ok();
-        apply.expect_output("/var/lib/etcd/deleted/etcd-demo-1");
-        host.root_text(&["sh", "-ec", "grep -q value /var/lib/etcd/deleted/*/member/snap/db"])?;
+        apply.expect_output("/var/lib/etcd-members/deleted/etcd-demo-1");
+        host.root_text(&[
+            "sh",
+            "-ec",
+            "grep -q value /var/lib/etcd-members/deleted/*/member/snap/db",
+        ])?;
         assert_eq!(site.member(3).etcdctl(&["get", "key"])?, "key\nvalue");
         site.expect_no_change()?;
         site.down()
@@ -147,7 +152,12 @@ mod soak {
                 other_side = command(1)?.to_owned();
                 site.hosts()[1].root_text(&["sh", "-c", command(2)?])?;
                 let script = "systemctl stop etcd-demo-3 && mv $0 $0.before";
-                site.hosts()[2].root_text(&["sh", "-ec", script, "/var/lib/etcd/etcd-demo-3"])?;
+                site.hosts()[2].root_text(&[
+                    "sh",
+                    "-ec",
+                    script,
+                    "/var/lib/etcd-members/etcd-demo-3",
+                ])?;
             }
             let plan = site.plan()?;
             assert_eq!(plan.code, 2, "{plan}");
@@ -271,13 +281,13 @@ mod soak {
         let (first, third) = (site.member(1), &site.hosts()[2]);
         first.etcdctl(&["put", "key", "value"])?;
         third.root_text(&["sh", "-ec", REINSTALL])?;
-        let data = "/var/lib/etcd/etcd-demo-3";
+        let data = "/var/lib/etcd-members/etcd-demo-3";
         third.root_text(&["mount", "--bind", data, data])?;
         let mut remedy = String::new();
         // Existing data is never adopted silently: the remedy is reported before any change.
         for run in [site.plan()?, site.apply()?] {
             assert_eq!(run.code, 1, "{run}");
-            run.expect_output("/var/lib/etcd/etcd-demo-3 on");
+            run.expect_output("/var/lib/etcd-members/etcd-demo-3 on");
             run.expect_output("unmanaged data in");
             let line =
                 run.text.lines().find(|line| line.starts_with("  ") && line.contains(" mv "));

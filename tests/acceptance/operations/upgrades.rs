@@ -41,7 +41,7 @@ fn upgrades_across_two_minor_versions_in_one_apply() -> Outcome {
     for (host, number) in site.hosts().iter().zip(["1", "2", "3"]) {
         host.root_text(&["sh", "-c", stops, number])?;
     }
-    at("3.7.3")?;
+    at("3.7.5")?;
     let failed = site.apply()?;
     assert!(!failed.is_ok());
     failed.expect_output("all members were rolled back to etcd 3.5.21 and are healthy");
@@ -53,36 +53,36 @@ fn upgrades_across_two_minor_versions_in_one_apply() -> Outcome {
 
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_output("take a snapshot before changing to etcd 3.5.35, and store it on node 1");
+    plan.expect_output("take a snapshot before changing to etcd 3.5.37, and store it on node 1");
     plan.expect_output(
-        "restart nodes 1, 2, 3 one at a time (the leader last) as etcd 3.5.35; the cluster \
+        "restart nodes 1, 2, 3 one at a time (the leader last) as etcd 3.5.37; the cluster \
              keeps serving, unless another member fails",
     );
-    plan.expect_output("continue to etcd 3.6.16 in the same way");
-    plan.expect_output("restart nodes 1, 2, 3 one at a time (the leader last) as etcd 3.7.3");
+    plan.expect_output("continue to etcd 3.6.18 in the same way");
+    plan.expect_output("restart nodes 1, 2, 3 one at a time (the leader last) as etcd 3.7.5");
     let members = [1, 2, 3].map(|number| site.member(number));
     while_writing(&members, || {
         site.apply()?.expect_ok();
         Ok(())
     })?;
-    assert_eq!(versions(&site)?, ["3.7.3"]);
+    assert_eq!(versions(&site)?, ["3.7.5"]);
     site.expect_no_change()?;
     // The data from before each step is kept, especially from before the first.
-    let kept = site.hosts()[0].root_text(&["sh", "-c", "ls /var/lib/etcd/*.db"])?;
-    let expected = ["3.5.35", "3.6.16", "3.7.3"]
-        .map(|version| format!("/var/lib/etcd/demo-before-etcd-{version}.db"));
+    let kept = site.hosts()[0].root_text(&["sh", "-c", "ls /var/lib/etcd-members/*.db"])?;
+    let expected = ["3.5.37", "3.6.18", "3.7.5"]
+        .map(|version| format!("/var/lib/etcd-members/demo-before-etcd-{version}.db"));
     assert_eq!(kept, expected.join("\n"));
 
     // The downgrade works too.
-    at("3.6.16")?;
+    at("3.6.18")?;
     let plan = site.plan()?;
-    plan.expect_output("take a snapshot before changing to etcd 3.6.16");
+    plan.expect_output("take a snapshot before changing to etcd 3.6.18");
     plan.expect_output("enable the downgrade to etcd 3.6");
     while_writing(&members, || {
         site.apply()?.expect_ok();
         Ok(())
     })?;
-    assert_eq!(versions(&site)?, ["3.6.16"]);
+    assert_eq!(versions(&site)?, ["3.6.18"]);
     site.expect_no_change()?;
     site.down()
 }
@@ -126,7 +126,7 @@ mod soak {
         site.apply()?.expect_ok();
         site.write("main.tf", &new)?;
         site.apply()?.expect_ok();
-        assert!(member.etcdctl(&["endpoint", "status"])?.contains("3.6.16"));
+        assert!(member.etcdctl(&["endpoint", "status"])?.contains("3.6.18"));
         site.down()
     }
 }

@@ -15,7 +15,7 @@ const REINSTALL: &str = "
 systemctl stop step-ca 'etcd-demo-1*' '*-etcd-demo.timer' 'step-renew-demo-*'
 find /etc/systemd/system /etc/tmpfiles.d '(' -name '*-demo*' -o -name 'step-ca*' ')' -delete
 rm -rf /etc/step-ca /etc/etcd /etc/etcd-node /opt/etcd /opt/step /opt/step-ca /opt/bin \
-       /opt/etcd-node /var/lib/etcd /var/lib/etcd-node
+       /opt/etcd-node /var/lib/etcd-members /var/lib/etcd-node
 systemctl daemon-reload
 userdel etcd-demo
 userdel step-ca
@@ -84,13 +84,13 @@ mod soak {
         };
         first.kill()?;
         second.root_text(&["systemctl", "stop", "etcd-demo-2"])?;
-        second.root_text(&["chmod", "0755", "/var/lib/etcd/etcd-demo-2"])?;
+        second.root_text(&["chmod", "0755", "/var/lib/etcd-members/etcd-demo-2"])?;
         third.root_text(&["rm", "/etc/etcd/ssl/etcd-demo-3-client.crt"])?;
         let apply = site.apply()?;
         assert_eq!(apply.code, 1, "{apply}");
         apply.expect_output("could not issue the client certificate of node 3");
         apply.expect_output("CA main on");
-        let mode = second.root_text(&["stat", "-c", "%a", "/var/lib/etcd/etcd-demo-2"])?;
+        let mode = second.root_text(&["stat", "-c", "%a", "/var/lib/etcd-members/etcd-demo-2"])?;
         assert_eq!(mode.trim(), "700");
         site.member(2).etcdctl(&["put", "key", "value"])?;
 

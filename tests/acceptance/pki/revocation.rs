@@ -251,7 +251,7 @@ fn check(version: &str) -> Outcome {
     site.down()
 }
 
-const NEWEST: &str = "3.7.3";
+const NEWEST: &str = "3.7.5";
 
 #[test]
 fn withdrawn_clients_and_members_are_rejected() -> Outcome {
@@ -307,11 +307,11 @@ mod soak {
 
     #[test]
     fn etcd_3_5_rejects_withdrawn_clients_and_members() -> Outcome {
-        check("3.5.35")
+        check("3.5.37")
     }
 
     #[test]
     fn etcd_3_6_rejects_withdrawn_clients_and_members() -> Outcome {
-        check("3.6.16")
+        check("3.6.18")
     }
 }

@@ -36,7 +36,7 @@ const EXCEPTIONS: &[(&str, &[Verb], &str)] = &[
     ("/metrics/helper.", &[Edit], "it only names a version, and the next repair rewrites it"),
     ("/etcd-node/journal", &[Delete], "it is empty between creations"),
     ("/etcd-node/rehearsal", &[Delete], "it is empty between restore tests"),
-    ("/var/lib/etcd$", &[Delete], "it is empty, because the example sets data_dir"),
+    ("/var/lib/etcd-members$", &[Delete], "it is empty, because the example sets data_dir"),
     ("/secrets/root_", &[Delete], "the root's key may be kept offline"),
     ("/opt/etcd-node/cache", &[Edit, Delete], "a connection uploads a helper that does not start"),
     ("/opt/bin/etcdctl", &[Edit], "another tool may take over a convenience link"),

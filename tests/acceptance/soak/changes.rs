@@ -81,10 +81,10 @@ fn run_changes(
         site.write("main.tf", &site.with(lines)?)
     };
     on(&site, &[1, 2, 3])?;
-    with("version = \"3.5.35\"")?;
+    with("version = \"3.5.37\"")?;
     let changes: [(&str, &dyn Fn() -> Outcome); 6] = [
-        ("upgrade", &|| with("version = \"3.6.16\"")),
-        ("downgrade", &|| with("version = \"3.5.35\"")),
+        ("upgrade", &|| with("version = \"3.6.18\"")),
+        ("downgrade", &|| with("version = \"3.5.37\"")),
         ("other disks", &|| with("data_dir = \"/srv/data\"\n wal_dir = \"/srv/wal\"")),
         ("replace", &|| on(&site, &[1, 4, 3])),
         ("shrink", &|| on(&site, &[1])),

@@ -37,14 +37,14 @@ fn fails_then_completes(
 fn an_archive_with_another_checksum_is_not_installed() -> Outcome {
     let site = Site::prepared("checksum", three())?;
     let mirror = tempfile::tempdir()?;
-    let release = "etcd/v3.5.35";
-    for folder in [release, "step-ca/v0.30.2", "step/v0.30.2"] {
+    let release = "etcd/v3.5.37";
+    for folder in [release, "step-ca/v0.31.0", "step/v0.31.1"] {
         fs::create_dir_all(mirror.path().join(folder))?;
         for entry in fs::read_dir(site.archives().join(folder))?.flatten() {
             fs::copy(entry.path(), mirror.path().join(folder).join(entry.file_name()))?;
         }
     }
-    let archive = mirror.path().join(release).join("etcd-v3.5.35-linux-amd64.tar.gz");
+    let archive = mirror.path().join(release).join("etcd-v3.5.37-linux-amd64.tar.gz");
     let right = fs::read(&archive)?;
     fs::write(&archive, "something else")?;
     let mut variables = site.quickstart();
@@ -113,7 +113,7 @@ fn a_full_disk_leaves_nothing_half_done() -> Outcome {
     fails_then_completes(
         &site,
         &plan,
-        &["Not enough free space in /var/lib/etcd on", &host.address().to_string()],
+        &["Not enough free space in /var/lib/etcd-members on", &host.address().to_string()],
         || Ok(host.free_disk()?),
     )?;
     site.down()
@@ -143,7 +143,7 @@ fn a_disk_that_fills_after_the_plan_is_reported() -> Outcome {
     between_plan_and_apply(
         "late-disk",
         |host| Ok(host.fill_disk(64 << 10)?),
-        &["Not enough free space in /var/lib/etcd on", "Free some space or"],
+        &["Not enough free space in /var/lib/etcd-members on", "Free some space or"],
         |host| Ok(host.free_disk()?),
     )
 }
@@ -208,7 +208,7 @@ fn apply_waits_for_a_temporarily_unreachable_host() -> Outcome {
 #[test]
 fn unmanaged_data_is_never_taken_over() -> Outcome {
     let site = Site::prepared("foreign", three())?;
-    let data = "/var/lib/etcd/etcd-demo-2";
+    let data = "/var/lib/etcd-members/etcd-demo-2";
     site.hosts()[1].root_text(&["mkdir", "-p", &format!("{data}/member/wal")])?;
     site.hosts()[1].root_text(&["touch", &format!("{data}/member/wal/0.wal")])?;
     let plan = site.plan()?;
@@ -217,7 +217,7 @@ fn unmanaged_data_is_never_taken_over() -> Outcome {
         &plan,
         &["is not managed by this provider", data, "Nothing was changed"],
         || {
-            site.hosts()[1].root_text(&["rm", "-r", "/var/lib/etcd"])?;
+            site.hosts()[1].root_text(&["rm", "-r", "/var/lib/etcd-members"])?;
             Ok(())
         },
     )?;

@@ -40,9 +40,9 @@ fn guides(site: &Site, user: &Newcomer<'_>, bucket: &Bucket) -> Outcome {
     let with =
         |text: &str, lines: &str| text.replace("\n  issuer ", &format!("\n{lines}\n  issuer "));
     // The guide to upgrades needs an older version to start from.
-    let older = "  version = \"3.5.35\"";
+    let older = "  version = \"3.5.37\"";
     let cluster = get_started(user, |text| {
-        text.replace("k8s", "demo").replace("  version = \"3.7.3\"", older)
+        text.replace("k8s", "demo").replace("  version = \"3.7.5\"", older)
     })?;
     let first = site.member(1);
     first.etcdctl(&["put", "color", "green"])?;

@@ -37,9 +37,9 @@ fn use_hosts(scene: &Scene, numbers: &[usize]) -> Outcome {
 fn members_are_replaced_upgraded_and_recovered() -> Outcome {
     let site = Site::prepared("password-members", vec![HostSpec::new(Release::Bookworm); 4])?;
     let scene = switched_on(site, 3, "")?;
-    let lines = format!("{ON}\nuser = \"etcd-other\"\nversion = \"3.6.16\"");
+    let lines = format!("{ON}\nuser = \"etcd-other\"\nversion = \"3.6.18\"");
     scene.converge_under_a_writer(&format!("{ON}\nuser = \"etcd-other\""), "etcd-other")?;
-    scene.converge_under_a_writer(&lines, "3.6.16")?;
+    scene.converge_under_a_writer(&lines, "3.6.18")?;
 
     use_hosts(&scene, &[1, 2, 4])?;
     scene.converge(&lines)?;
@@ -51,7 +51,9 @@ fn members_are_replaced_upgraded_and_recovered() -> Outcome {
     for (number, key) in [(2, 2), (4, 3)] {
         scene.shell(
             number,
-            &format!("systemctl stop etcd-demo-{key}; rm -r /var/lib/etcd/etcd-demo-{key}/member"),
+            &format!(
+                "systemctl stop etcd-demo-{key}; rm -r /var/lib/etcd-members/etcd-demo-{key}/member"
+            ),
         )?;
     }
     scene.site.plan()?.expect_output("Cluster demo has lost quorum");
@@ -66,7 +68,7 @@ fn backups_timers_and_a_new_cluster_from_a_backup_need_no_password() -> Outcome 
     let mut site = Site::prepared("password-backups", vec![HostSpec::new(Release::Bookworm); 3])?;
     log_in(&mut site);
     let bucket = Bucket::start_at(site.lab.network().ok_or("a network")?.gateway(Family::V4))?;
-    let version = "version = \"3.7.3\"";
+    let version = "version = \"3.7.5\"";
     let scene = switched_on(site, 3, version)?;
     scene.expect_protected(&[1])?;
     let rehearsal = code(BACKUPS, "## 4. Test restores", "terraform")?.concat();

@@ -10,8 +10,8 @@ use tests::{
 /// The user and the rule that every Flatcar image has (flatcar/scripts, `app-admin/etcd-wrapper`).
 const FLATCAR: &str = "
 useradd --system --user-group --no-create-home etcd
-echo 'd /var/lib/etcd 0700 etcd etcd - -' > /usr/lib/tmpfiles.d/etcd-wrapper.conf
-systemd-tmpfiles --create --prefix=/var/lib/etcd
+echo 'd /var/lib/etcd-members 0700 etcd etcd - -' > /usr/lib/tmpfiles.d/etcd-wrapper.conf
+systemd-tmpfiles --create --prefix=/var/lib/etcd-members
 ";
 
 const RULE: &str = "/etc/tmpfiles.d/00-etcd-demo.conf";
@@ -21,8 +21,9 @@ fn a_member_survives_a_reboot_with_flatcars_tmpfiles_rule() -> Outcome {
     let site = Site::prepared("tmpfiles", vec![HostSpec::new(Release::Bookworm)])?;
     let host = &site.hosts()[0];
     host.root_text(&["sh", "-ec", FLATCAR])?;
-    let as_at_boot = || host.root_text(&["systemd-tmpfiles", "--create", "--prefix=/var/lib/etcd"]);
-    let access = || host.root_text(&["stat", "-c", "%U %a", "/var/lib/etcd"]);
+    let as_at_boot =
+        || host.root_text(&["systemd-tmpfiles", "--create", "--prefix=/var/lib/etcd-members"]);
+    let access = || host.root_text(&["stat", "-c", "%U %a", "/var/lib/etcd-members"]);
     let process = || host.root_text(&["systemctl", "show", "-P", "MainPID", "etcd-demo-1"]);
     let before = footprint(host)?;
     site.apply()?.expect_ok();
@@ -34,7 +35,11 @@ fn a_member_survives_a_reboot_with_flatcars_tmpfiles_rule() -> Outcome {
     host.root_text(&["rm", RULE])?;
     as_at_boot()?;
     assert_eq!(access()?, "etcd 700");
-    host.root_text(&["sh", "-ec", "chown root /var/lib/etcd; chmod 711 /var/lib/etcd"])?;
+    host.root_text(&[
+        "sh",
+        "-ec",
+        "chown root /var/lib/etcd-members; chmod 711 /var/lib/etcd-members",
+    ])?;
     let running = process()?;
     let repair = site.apply()?;
     repair.expect_ok();

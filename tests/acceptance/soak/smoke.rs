@@ -120,9 +120,14 @@ fn the_script_refuses_a_machine_with_a_cluster() -> Outcome {
     let host = &site.hosts()[0];
     install_kit(&site)?;
 
-    host.root_text(&["install", "-D", "/dev/null", "/var/lib/etcd/default/member/snap/db"])?;
-    expect_refusal(host, &["file: /var/lib/etcd/default/member/snap/db"])?;
-    host.root_text(&["rm", "-r", "/var/lib/etcd"])?;
+    host.root_text(&[
+        "install",
+        "-D",
+        "/dev/null",
+        "/var/lib/etcd-members/default/member/snap/db",
+    ])?;
+    expect_refusal(host, &["file: /var/lib/etcd-members/default/member/snap/db"])?;
+    host.root_text(&["rm", "-r", "/var/lib/etcd-members"])?;
 
     site.apply()?.expect_ok();
     // A run of these timers would change the footprint.

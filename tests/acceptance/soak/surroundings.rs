@@ -19,7 +19,7 @@ systemctl set-environment HTTPS_PROXY=http://127.0.0.1:9
 /// Puts the write-ahead log on a file system of its own.
 const DISK: &str = "
 systemctl stop etcd-demo-1
-cd /var/lib/etcd/etcd-demo-1/member
+cd /var/lib/etcd-members/etcd-demo-1/member
 cp -a wal /var/tmp/
 mount -t tmpfs -o mode=0700,uid=7001,gid=7002 none wal
 mv /var/tmp/wal/* wal/
@@ -39,8 +39,8 @@ fn a_cluster_works_with_existing_users_proxies_and_disks() -> Outcome {
     assert_eq!(site.state("etcd_cluster.demo")?["status"], "ready");
     site.expect_no_change()?;
     let access = |path| host.root_text(&["stat", "-c", "%u:%g %a", path]);
-    assert_eq!(access("/var/lib/etcd")?, "0:0 711");
-    assert_eq!(access("/var/lib/etcd/etcd-demo-1")?, "7001:7002 700");
+    assert_eq!(access("/var/lib/etcd-members")?, "0:0 711");
+    assert_eq!(access("/var/lib/etcd-members/etcd-demo-1")?, "7001:7002 700");
     let stem = "/etc/etcd/ssl/etcd-demo-1-peer";
     let (certificate, key) = (format!("{stem}.crt"), format!("{stem}.key"));
     // As the timer does, with the environment of all services.
@@ -55,7 +55,7 @@ fn a_cluster_works_with_existing_users_proxies_and_disks() -> Outcome {
     site.expect_no_change()?;
     let destroy = site.destroy()?;
     assert_eq!(destroy.code, 1, "{destroy}");
-    let wal = "/var/lib/etcd/etcd-demo-1/member/wal";
+    let wal = "/var/lib/etcd-members/etcd-demo-1/member/wal";
     destroy.expect_output(&format!("{wal} is a mount"));
     destroy.expect_output(&format!("umount {wal}"));
     host.root_text(&["umount", wal])?;

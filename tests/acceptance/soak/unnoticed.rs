@@ -107,7 +107,7 @@ fn clients_outlast_manual_restarts_an_upgrade_a_replacement_and_a_rotation() -> 
         for host in &site.hosts()[..3] {
             host.root_text(&["systemctl", "restart", &format!("etcd-demo-{}", host.name())])?;
         }
-        let changes = ["version = \"3.6.16\"", "members = [1, 2, 4]", "ca = \"next\""];
+        let changes = ["version = \"3.6.18\"", "members = [1, 2, 4]", "ca = \"next\""];
         (1..=changes.len()).try_for_each(|count| apply(site, &changes[..count].join(", ")))
     };
     unnoticed("changes", work).map(drop)

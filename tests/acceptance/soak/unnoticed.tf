@@ -10,7 +10,7 @@ resource "etcd_cluster" "demo" {
   issuer          = etcd_step_ca.this[try(local.settings.ca, "main")].issuer
   trusted_roots   = [for ca in etcd_step_ca.this : ca.root_certificate]
   nodes           = { for key in try(local.settings.members, [1, 2, 3]) : key => { host = local.hosts[key - 1] } }
-  version         = try(local.settings.version, "3.5.35")
+  version         = try(local.settings.version, "3.5.37")
   restart_trigger = try(local.settings.restart, null)
   http_gateway    = true
 }

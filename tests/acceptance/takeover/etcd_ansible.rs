@@ -14,7 +14,7 @@ use crate::lifecycle::killed::{Kill, apply_with_kills, apply_with_recorded_kills
 
 /// The hosts are prepared without a member, because the script needs the step binaries.
 const EMPTY: Layout =
-    Layout { name: "ansible", version: "3.5.35", scheme: "https", script: "", packages: &[] };
+    Layout { name: "ansible", version: "3.5.37", scheme: "https", script: "", packages: &[] };
 
 /// Renews a copy of the client's certificate, and requests a new one, at the CA of the host that
 /// runs this.

@@ -7,9 +7,9 @@ use lab::{Host, HostSpec, Release, containers::link::Link, peers::mirror};
 use serde_json::json;
 use tests::{Outcome, Run, Site};
 
-const ETCD: &str = "etcd/v3.5.35/etcd-v3.5.35-linux-amd64.tar.gz";
-const STEP_CA: &str = "step-ca/v0.30.2/step-ca_linux_0.30.2_amd64.tar.gz";
-const STEP: &str = "step/v0.30.2/step_linux_0.30.2_amd64.tar.gz";
+const ETCD: &str = "etcd/v3.7.5/etcd-v3.7.5-linux-amd64.tar.gz";
+const STEP_CA: &str = "step-ca/v0.31.0/step-ca_linux_0.31.0_amd64.tar.gz";
+const STEP: &str = "step/v0.31.1/step_linux_0.31.1_amd64.tar.gz";
 /// An upper bound for everything but archives that an apply sends.
 const OVERHEAD_BYTES: u64 = 2_000_000;
 

@@ -182,7 +182,7 @@ mod soak {
 
         // Errors include the URL, and leave no file that a later apply could mistake for a valid
         // one.
-        let archive = "/step-ca/v0.30.2/step-ca_linux_0.30.2_amd64.tar.gz";
+        let archive = "/step-ca/v0.31.0/step-ca_linux_0.31.0_amd64.tar.gz";
         let url = format!("{}{archive}", mirror.url());
         for (words, fault, messages) in [
             ("step-ca_linux", Fault::Unavailable, format!("fetching {url} returned status 503")),
@@ -207,7 +207,7 @@ mod soak {
         mirror.fetched();
 
         // Two processes at once, on a mirror that is busy for a moment.
-        mirror.fail("etcd-v3.5.35", Fault::Unavailable, 2);
+        mirror.fail("etcd-v3.7.5", Fault::Unavailable, 2);
         let other = site.directory().join("b");
         fs::create_dir(&other)?;
         let text = configuration(&site, &mirror, "b", [second, first]);
@@ -227,15 +227,15 @@ mod soak {
             names.iter().map(|name| ((*name).to_owned(), 1)).collect()
         };
         let mut fetched = once(&[
-            "step-ca/v0.30.2/step-ca_linux_0.30.2_amd64.tar.gz",
-            "step/v0.30.2/step_linux_0.30.2_amd64.tar.gz",
+            "step-ca/v0.31.0/step-ca_linux_0.31.0_amd64.tar.gz",
+            "step/v0.31.1/step_linux_0.31.1_amd64.tar.gz",
         ]);
-        fetched.insert("etcd/v3.5.35/etcd-v3.5.35-linux-amd64.tar.gz".to_owned(), 3);
+        fetched.insert("etcd/v3.7.5/etcd-v3.7.5-linux-amd64.tar.gz".to_owned(), 3);
         assert_eq!(mirror.fetched(), fetched);
         for host in [first, second] {
             assert_eq!(
                 laid_down(host)?,
-                once(&["/opt/etcd/3.5.35", "/opt/step-ca/0.30.2", "/opt/step/0.30.2"]),
+                once(&["/opt/etcd/3.7.5", "/opt/step-ca/0.31.0", "/opt/step/0.31.1"]),
                 "on {}",
                 host.host_name()
             );
@@ -243,7 +243,7 @@ mod soak {
 
         // A later apply uses the cached archive.
         site.expect_no_change()?;
-        second.root_text(&["sh", "-ec", "printf x >> /opt/etcd/3.5.35/etcdctl"])?;
+        second.root_text(&["sh", "-ec", "printf x >> /opt/etcd/3.7.5/etcdctl"])?;
         site.apply()?.expect_ok();
         site.expect_no_change()?;
         assert_eq!(mirror.fetched(), BTreeMap::new(), "all archives are cached");

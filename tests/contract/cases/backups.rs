@@ -102,7 +102,7 @@ async fn schedules(site: &Site<'_>, out: &mut Transcript) {
     }
     for (situation, data_path) in [("with data: enabled", data(1)), ("without data", data(2))] {
         let reply = call!(
-            site, 1 => read_rules(ReadRulesRequest { data_path, saved_path: "/var/lib/etcd/none" })
+            site, 1 => read_rules(ReadRulesRequest { data_path, saved_path: "/var/lib/etcd-members/none" })
         );
         out.show(situation, &reply, |found| {
             found.rules.iter().map(|text| Some(Rules::parse(text)?.is_enabled)).collect::<Vec<_>>()
@@ -171,8 +171,8 @@ async fn staging(site: &Site<'_>, out: &mut Transcript) -> Taken {
     }));
     out.note("a missing object", &reply);
     let reply = call!(site, 1 => keep_snapshot(KeepSnapshotRequest {
-        source, owner: CLUSTER, id: &staging.id, path: "/var/lib/etcd/probe.db",
-        former: "/var/lib/etcd/probe",
+        source, owner: CLUSTER, id: &staging.id, path: "/var/lib/etcd-members/probe.db",
+        former: "/var/lib/etcd-members/probe",
     }));
     out.show("from a healthy member", &reply, |found| change(found.outcome));
 

@@ -45,7 +45,7 @@ use tonic::{Response, Status};
 pub(crate) const EXPECTED: &str = include_str!("../transcript.txt");
 
 /// The oldest and the newest supported release of etcd.
-pub(crate) const VERSIONS: [&str; 2] = ["3.5.21", "3.7.3"];
+pub(crate) const VERSIONS: [&str; 2] = ["3.5.21", "3.7.5"];
 
 const CLUSTER: &str = "etcd_cluster/k8s";
 /// The owner of what the cases create.
@@ -210,7 +210,7 @@ fn unit(member: usize) -> String {
 }
 
 fn data(member: usize) -> String {
-    format!("/var/lib/etcd/etcd-k8s-{member}")
+    format!("/var/lib/etcd-members/etcd-k8s-{member}")
 }
 
 /// How the helper reaches the member on its host.

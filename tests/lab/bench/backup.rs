@@ -37,7 +37,7 @@ const WRITE: &str = r#"curl --fail --silent --rate 20/s --output /dev/null \
 --data '{"key":"YQ=="}' "$ETCDCTL_ENDPOINTS/v3/kv/put?[0-200]" > /root/writes
 tail -n 200 /root/writes"#;
 /// Deletes the data that a restore has moved aside, to make room for the next one.
-const DISCARD_OLD_DATA: &str = "rm -r /var/lib/etcd/deleted/*";
+const DISCARD_OLD_DATA: &str = "rm -r /var/lib/etcd-members/deleted/*";
 
 /// Runs the benchmark on dedicated hosts. The encrypted backup and the restore are repeated, on the
 /// same database.

@@ -38,7 +38,7 @@ pub(super) fn measure(
     })?;
     let restarts = Some(("systemctl restart of 3 members, one after the other", restarts));
     for (what, baseline, name, value) in [
-        ("Upgrade of 3 members within a minor version", restarts, "version", json!("3.5.35")),
+        ("Upgrade of 3 members within a minor version", restarts, "version", json!("3.5.37")),
         ("An option rolled through 3 members", restarts, "snapshot_count", json!(20_000)),
         ("Grow by one member on a clean host", None, "members", json!(4)),
         ("Shrink by one member", None, "members", json!(3)),

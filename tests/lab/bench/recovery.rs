@@ -51,7 +51,7 @@ pub(super) fn measure(
         backup::shell(
             host,
             &bucket,
-            "systemctl stop 'etcd-first-?.service'; rm -r /var/lib/etcd/*",
+            "systemctl stop 'etcd-first-?.service'; rm -r /var/lib/etcd-members/*",
         )?;
         Ok::<_, Error>(host.kill()?)
     };

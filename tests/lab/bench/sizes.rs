@@ -28,7 +28,7 @@ const RESTORE: &str = "etcdutl snapshot restore /root/plain.db --data-dir /root/
                        /dev/null 2>&1
 rm -r /root/plain.db /root/restored";
 /// Deletes the member's data, which a restore would keep as a fourth copy.
-const WIPE: &str = "systemctl stop etcd-first-1; rm -r /var/lib/etcd/etcd-first-1/member";
+const WIPE: &str = "systemctl stop etcd-first-1; rm -r /var/lib/etcd-members/etcd-first-1/member";
 
 /// How many values of 1 MB fill 1 GB of the database, in which each takes about 1.27 MB.
 const VALUES_PER_GB: u32 = 790;

@@ -12,7 +12,7 @@ use crate::repository;
 use crate::runner::workspace::{self, HELPER, PROVIDER};
 
 /// Each release and its commit. `v0` is the build from before 0.1.0, as in `tests/fixtures`.
-const COMMITS: [(&str, &str); 10] = [
+const COMMITS: [(&str, &str); 11] = [
     ("v0", "d753d05b1afd59a8b7357b9c9e6ec386515d46a0"),
     ("0.1.0", "0c6e457305850a953e4f539c87720ce914c264f4"),
     ("0.2.0", "784f41ec382d28c1b2100df75b98f9a82ca6161c"),
@@ -23,6 +23,7 @@ const COMMITS: [(&str, &str); 10] = [
     ("0.5.0", "57fa25430c57c90543e13378b09ed0b9ec5b72a2"),
     ("0.6.0", "e2a7a7a124981573fb75c9ac3193496f867f22a0"),
     ("0.7.0", "66b58d909588c4c6be137f433b84f28e4f002252"),
+    ("0.8.0", "6f86b4387afaae9485337f82fde4ed703e11ab8c"),
 ];
 
 /// An earlier release.

@@ -43,6 +43,11 @@ pub enum Error {
     MissingPart(PathBuf),
     #[error("{0} is not an earlier release: add its commit to tests/lab/release/earlier.rs")]
     UnknownRelease(String),
+    #[error(
+        "TABLE_DATE in {file} is before {oldest}, so nothing was changed: compare the table with \
+         the releases and advisories of etcd, step-ca and step, and set today's date"
+    )]
+    OutdatedTable { file: &'static str, oldest: String },
     /// A provider would not be able to manage hosts of one architecture.
     #[error("{} does not embed {}: rebuild the provider", provider.display(), helper.display())]
     HelperNotEmbedded { provider: PathBuf, helper: PathBuf },

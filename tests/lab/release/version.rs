@@ -10,6 +10,9 @@ use crate::repository;
 /// entries to its section.
 pub fn prepare(version: &str) -> Result<(), Error> {
     let today = run(&["date", "--utc", "+%F"])?;
+    let table = repository::root().join(VERSION_TABLE);
+    let table = fs::read_to_string(&table).map_err(failed(&table))?;
+    check_table(&table, run(&["date", "--utc", "--date", "1 month ago", "+%F"])?.trim())?;
     let edit = |file: &str, change: &dyn Fn(&str) -> String| {
         let path = repository::root().join(file);
         let text = fs::read_to_string(&path).map_err(failed(&path))?;
@@ -22,6 +25,20 @@ pub fn prepare(version: &str) -> Result<(), Error> {
         command::output(update.current_dir(repository::root().join(workspace)))?;
     }
     Ok(())
+}
+
+/// The versions of etcd and step-ca that the provider installs, and their vulnerabilities.
+const VERSION_TABLE: &str = "src/etcd/planner/release/version.rs";
+
+/// Refuses a table whose date is before `oldest`. ISO dates sort as text.
+fn check_table(table: &str, oldest: &str) -> Result<(), Error> {
+    let mut lines = table.lines();
+    let date =
+        lines.find_map(|line| line.strip_circumfix("pub const TABLE_DATE: &str = \"", "\";"));
+    match date {
+        Some(date) if date >= oldest => Ok(()),
+        _ => Err(Error::OutdatedTable { file: VERSION_TABLE, oldest: oldest.to_owned() }),
+    }
 }
 
 /// The workspace manifest with its first `version` replaced.
@@ -45,6 +62,16 @@ fn with_section(changelog: &str, version: &str, date: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn refuses_a_table_of_versions_that_is_too_old() {
+        let table = "pub const TABLE_DATE: &str = \"2026-11-01\";\n";
+        check_table(table, "2026-11-01").expect("it is a month old");
+        check_table(table, "2026-12-08").expect_err("it is ten weeks old");
+        check_table("", "2026-12-08").expect_err("it has no date");
+        let own = fs::read_to_string(repository::root().join(VERSION_TABLE)).expect("the table");
+        check_table(&own, "2027-01-01").expect("its date is found");
+    }
 
     #[test]
     fn a_release_gets_what_was_unreleased_once() {

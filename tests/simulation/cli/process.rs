@@ -43,7 +43,7 @@ fn archives() -> &'static PathBuf {
     static ARCHIVES: OnceLock<PathBuf> = OnceLock::new();
     ARCHIVES.get_or_init(|| {
         let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("simulation");
-        let versions = ["3.5.21", "3.5.35", "3.6.16", "3.7.3"]
+        let versions = ["3.5.21", "3.5.37", "3.6.18", "3.7.5"]
             .map(|text| Version::parse(text).expect("a version"));
         let etcd = versions.map(|version| (Project::Etcd, version));
         let mut sums = String::new();

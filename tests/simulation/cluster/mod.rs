@@ -71,7 +71,7 @@ pub(crate) fn grow_slowly(minutes: i64) -> Result<usize, String> {
 /// Returns how many of three members run after an apply that loses a host while it restarts all of
 /// them.
 pub(crate) fn lose_host_in_full_restart() -> Result<usize, String> {
-    let Scenario { setup, .. } = "cluster 3 3.6.16 9".parse()?;
+    let Scenario { setup, .. } = "cluster 3 3.6.18 9".parse()?;
     simulate(setup, Random::new(0), &async |terraform| {
         Ok(generate::lose_host_in_full_restart(terraform).await?.len())
     })
@@ -80,7 +80,7 @@ pub(crate) fn lose_host_in_full_restart() -> Result<usize, String> {
 /// Returns the error of a creation that fails to install the step CLI after `delay`. The next apply
 /// must complete it.
 pub(crate) fn create_without_step_cli(delay: Duration) -> Result<String, String> {
-    let Scenario { setup, .. } = "cluster 3 3.6.16 9".parse()?;
+    let Scenario { setup, .. } = "cluster 3 3.6.18 9".parse()?;
     simulate(setup, Random::new(0), &async |terraform| {
         locked(&terraform.world).step_cli_fails_after = Some(delay);
         let error = format!("{:?}", terraform.apply(None).await);

@@ -130,7 +130,8 @@ impl World {
         if !is_only_change || self.desired.nodes.len() < 3 {
             return "disks cannot change now";
         }
-        self.choose(&["/var/lib/etcd", "/srv/data"]).clone_into(&mut self.desired.disks.data);
+        self.choose(&["/var/lib/etcd", "/var/lib/etcd-members", "/srv/data"])
+            .clone_into(&mut self.desired.disks.data);
         self.desired.disks.wal = (self.choose(&["separate-wal", "no-separate-wal"])
             == "separate-wal")
             .then(|| "/srv/wal".to_owned());

@@ -472,6 +472,18 @@ impl World {
         Ok(std::mem::replace(&mut self.downgrade_target, minor) != minor)
     }
 
+    pub(crate) fn rename_data(&mut self, key: &NodeKey, from: &str, to: &str) -> CallResult {
+        self.require_stopped(key)?;
+        let host = self.host(key);
+        if let Some(mode) = host.directories.remove(from) {
+            host.directories.insert(to.to_owned(), mode);
+        }
+        for path in host.data_paths.iter_mut().filter(|path| path.starts_with(from)) {
+            *path = path.replacen(from, to, 1);
+        }
+        Ok(())
+    }
+
     pub(crate) fn set_aside(&mut self, key: &NodeKey, path: &str) -> CallResult {
         self.require_stopped(key)?;
         if let Some(Data { member_id, .. }) = self.hosts[key].data

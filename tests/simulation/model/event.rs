@@ -43,7 +43,7 @@ impl Setup {
     pub(crate) fn generate(seed: u64, random: &mut Random) -> Self {
         Self {
             members: random.pick(&[1, 1, 2, 3, 3, 3, 3, 4, 5, 5, 5, 7]),
-            version: random.pick(&["3.5.35", "3.6.16", "3.7.3"]).to_owned(),
+            version: random.pick(&["3.5.37", "3.6.18", "3.7.5"]).to_owned(),
             latency_seed: seed,
             from_backup: random.once_in(6),
             clock_skew: seed % 4 == 3,

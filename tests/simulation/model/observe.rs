@@ -104,6 +104,8 @@ impl World {
                 .map(|path| SpaceFact {
                     path: path.clone(),
                     free_bytes: 1 << 40,
+                    device: 1,
+                    mount_point: "/".to_owned(),
                     ..SpaceFact::default()
                 })
                 .collect(),

@@ -140,7 +140,7 @@ async fn create(shared: &Shared, cli: &Cli) -> Workspace {
 #[test]
 fn an_unset_attribute_behaves_like_its_default() {
     in_parallel(&SITUATIONS, |(situation, cause)| {
-        crate::model::run(Setup::of_three("3.7.3", 1), Random::new(0), async |shared| {
+        crate::model::run(Setup::of_three("3.7.5", 1), Random::new(0), async |shared| {
             let cli = Cli::new(&shared);
             let created = create(&shared, &cli).await;
             cause(&mut locked(&shared));

@@ -185,7 +185,7 @@ impl Script {
         let others = [Event::ReturnHosts, Event::RestoreCopy, Event::Restore];
         rounds.push(Round { events: others.map(|event| (event, Vec::new())).into(), seed });
         Self {
-            version: random.pick(&["3.5.35", "3.6.16", "3.7.3"]).to_owned(),
+            version: random.pick(&["3.5.37", "3.6.18", "3.7.5"]).to_owned(),
             latency_seed: seed,
             features,
             rounds,

@@ -24,7 +24,7 @@ pub(super) struct Workspace {
 }
 
 pub(super) fn run(test: impl AsyncFnOnce(Workspace)) {
-    crate::model::run(Setup::of_three("3.7.3", 1), Random::new(0), async |world| {
+    crate::model::run(Setup::of_three("3.7.5", 1), Random::new(0), async |world| {
         locked(&world).assign_new_host(&key(CA_HOST));
         let configuration = Blueprint::default().render(&locked(&world));
         let cli = Cli::new(&world);

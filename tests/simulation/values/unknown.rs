@@ -81,7 +81,7 @@ fn valid() -> Vec<(&'static str, Json)> {
         ("etcd_cluster", json!({ "metrics_port": 2381, "metrics_address": "node" })),
         ("etcd_cluster", json!({ "heartbeat_interval_ms": 100, "election_timeout_ms": 500 })),
         ("etcd_cluster", json!({ "heartbeat_interval_ms": 2000, "election_timeout_ms": 20000 })),
-        ("etcd_cluster", json!({ "version": "3.7.3", "extra_options": { "max-learners": "2" } })),
+        ("etcd_cluster", json!({ "version": "3.7.5", "extra_options": { "max-learners": "2" } })),
         ("etcd_cluster", json!({ "take_over": true, "converge": "now" })),
         ("etcd_cluster", json!({ "client_admission": "password", "admin_user": "root" })),
         ("etcd_cluster", json!({ "http_gateway": true, "wal_dir": "/wal", "bin_dir": "/opt/a" })),

@@ -42,10 +42,10 @@ impl Layout {
     pub const ETCDADM: Self = Self::new("etcdadm", include_str!("etcdadm.sh"));
     pub const KUBEADM: Self = Self::new("kubeadm", include_str!("kubeadm.sh"));
     pub const KUBEASZ: Self =
-        Self { version: "3.7.3", ..Self::new("kubeasz", include_str!("kubeasz.sh")) };
+        Self { version: "3.7.5", ..Self::new("kubeasz", include_str!("kubeasz.sh")) };
     pub const KUBESPRAY: Self = Self::new("kubespray", include_str!("kubespray.sh"));
     pub const PIGSTY: Self =
-        Self { version: "3.6.16", ..Self::new("pigsty", include_str!("pigsty.sh")) };
+        Self { version: "3.6.18", ..Self::new("pigsty", include_str!("pigsty.sh")) };
     pub const RPM: Self = Self::new("rpm", include_str!("rpm.sh"));
 
     const fn new(name: &'static str, script: &'static str) -> Self {

@@ -20,7 +20,16 @@ fn upgrade_modules(tree: &Tree) -> Outcome {
 
 #[test]
 fn the_tree_of_0_7_0_plans() -> Outcome {
-    let tree = Tree::of_release("0.7.0")?;
+    check_plan("0.7.0")
+}
+
+#[test]
+fn the_tree_of_0_8_0_plans() -> Outcome {
+    check_plan("0.8.0")
+}
+
+fn check_plan(release: &str) -> Outcome {
+    let tree = Tree::of_release(release)?;
     upgrade_modules(&tree)?;
     let plan = tree.all("", &["plan", "-no-color"])?;
     plan.expect_ok();

@@ -1,9 +1,21 @@
 //! A member on its host: its directory, its owner in the ledger, and its configuration file.
 
+use std::path::Path;
+
 use crate::{etcd::configuration::Configuration, name::Name, pki::role::server_name};
 
-/// The parent of the members' default data directories.
-pub const HOME: &str = "/var/lib/etcd";
+/// The default `data_dir`, and the parent of a cluster's other files of value, such as snapshots.
+pub const HOME: &str = "/var/lib/etcd-members";
+
+/// Where packages and kubeadm keep etcd's data, and which they delete when they are removed. It is
+/// the `data_dir` of a cluster whose state has none.
+pub const CONVENTIONAL_HOME: &str = "/var/lib/etcd";
+
+/// The directory for a cluster's other files of value. It is the conventional one only if the data
+/// is there too.
+pub fn home_of(data: &str) -> &'static str {
+    if Path::new(data).starts_with(CONVENTIONAL_HOME) { CONVENTIONAL_HOME } else { HOME }
+}
 
 /// The database, relative to a data directory.
 pub const DATABASE: &str = "member/snap/db";

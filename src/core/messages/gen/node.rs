@@ -711,6 +711,9 @@ pub struct SetDataAsideRequest {
     /// The directory is from an earlier installation of the host, so the ledger must not list it.
     #[prost(bool, tag = "5")]
     pub is_unmanaged: bool,
+    /// If set, the directory is renamed to this path, and stays the member's data directory.
+    #[prost(string, tag = "6")]
+    pub destination: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -96,6 +96,7 @@ pub struct Member {
     pub tls: Tls,
     /// Its configuration file.
     pub configuration_file: String,
+    pub data_directory: String,
 }
 
 /// The validated configuration of a backup schedule, with defaults applied.

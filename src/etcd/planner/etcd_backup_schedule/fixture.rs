@@ -49,6 +49,7 @@ fn read(config: &Config) -> (Option<Desired>, Diagnostics) {
             url: format!("https://10.0.1.{}:2379", 10 + node),
             tls: Tls::default(),
             configuration_file: format!("/etc/etcd/etcd-k8s-{node}-conf.yaml"),
+            data_directory: format!("/var/lib/etcd-members/etcd-k8s-{node}"),
         };
         (key(&node.to_string()), member)
     };

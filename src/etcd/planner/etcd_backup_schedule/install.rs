@@ -1,6 +1,9 @@
 //! What a backup schedule keeps on a host (see [`crate::host::layout`]).
 
-use formats::metrics::{Gauges, schedule_file};
+use formats::{
+    etcd::member::home_of,
+    metrics::{Gauges, schedule_file},
+};
 use model::Path;
 
 use super::{
@@ -14,7 +17,7 @@ use crate::{
         Compression, DIRECTORIES, Encryption, JOB_FORMAT, Job, Member, Retention, SNAPSHOT_NAME,
         Tiers, delta::progress_file, job_file, record_file, secrets_file,
     },
-    etcd_cluster::{names::HOME, spec::server_name},
+    etcd_cluster::spec::server_name,
     host::{
         item::Item,
         layout::{Entry, Layout, Query, Rule},
@@ -147,7 +150,7 @@ pub fn once(
         encryption,
         compression,
         s3: None,
-        directory: Some(format!("{HOME}/backups")),
+        directory: Some(format!("{}/backups", home_of(&here.data_directory))),
         retention: Retention {
             days: u32::MAX,
             keep_last: usize::MAX,

@@ -62,6 +62,7 @@ pub(crate) const NOW_MS: i64 = CREATED_MS + 3_600_000;
 pub(crate) fn config(members: usize) -> Config {
     Config {
         common: Common { name: "k8s".into(), nodes: nodes(members).into(), ..Common::default() },
+        version: "3.5.37".into(),
         ..Config::default()
     }
 }

@@ -7,14 +7,16 @@ use crate::{
     system_user,
 };
 
-pub use formats::etcd::member::{DRAIN_UNIT, HOME, owner};
+pub use formats::etcd::member::{CONVENTIONAL_HOME, DRAIN_UNIT, HOME, owner};
 
 /// Certificates and keys of members.
 pub const TLS: &str = "/etc/etcd/ssl";
-/// Directories that members share, with their modes. Members can traverse them, but root owns them,
-/// so no member can replace a data directory with a symlink.
-pub const DIRECTORIES: [(&str, u32); 4] =
-    [(HOME, 0o711), ("/etc/etcd", PUBLIC), (TLS, PUBLIC), ("/etc/etcd/issuers", PUBLIC)];
+/// Directories that members share, with their modes.
+pub const DIRECTORIES: [(&str, u32); 3] =
+    [("/etc/etcd", PUBLIC), (TLS, PUBLIC), ("/etc/etcd/issuers", PUBLIC)];
+/// The mode of [`HOME`]. Members can traverse it, but root owns it, so no member can replace a data
+/// directory with a symlink.
+pub const HOME_MODE: u32 = 0o711;
 /// The group of all members, and the user of clusters that older releases created.
 pub const GROUP: &str = "etcd";
 pub use crate::pki::renewal::TIMER_HELPER;
@@ -45,8 +47,8 @@ pub(crate) fn proxy_unit(cluster: &Name, key: &NodeKey) -> String {
 }
 
 /// The path of the users and roles that a restore keeps.
-pub(crate) fn restored_rules(cluster: &Name, key: &NodeKey) -> String {
-    format!("{HOME}/restore-{}.rules", member(cluster, key))
+pub(crate) fn restored_rules(home: &str, cluster: &Name, key: &NodeKey) -> String {
+    format!("{home}/restore-{}.rules", member(cluster, key))
 }
 
 /// The marker that lets the unit start without data while the member joins an existing cluster.
@@ -77,20 +79,20 @@ pub fn etcdutl(version: &semver::Version) -> String {
 }
 
 /// The path of the snapshot taken before a change to `version`.
-pub fn kept(cluster: &Name, version: &semver::Version) -> String {
-    format!("{}{}.db", upgrade_snapshot_prefix(cluster, version), version.patch)
+pub fn kept(home: &str, cluster: &Name, version: &semver::Version) -> String {
+    format!("{}{}.db", upgrade_snapshot_prefix(home, cluster, version), version.patch)
 }
 
 /// The prefix of the snapshots that a new one replaces. One is kept per minor version, so an
 /// upgrade across several keeps its first snapshot.
-pub fn upgrade_snapshot_prefix(cluster: &Name, version: &semver::Version) -> String {
-    format!("{HOME}/{cluster}-before-etcd-{}.{}.", version.major, version.minor)
+pub fn upgrade_snapshot_prefix(home: &str, cluster: &Name, version: &semver::Version) -> String {
+    format!("{home}/{cluster}-before-etcd-{}.{}.", version.major, version.minor)
 }
 
-/// Paths that show that an old member keeps its data in the default `data_dir`: those of kubeadm
+/// Paths that show that an old member keeps its data in [`CONVENTIONAL_HOME`]: those of kubeadm
 /// and of the packages.
 pub fn old_data_paths() -> [String; 2] {
-    ["member", "default/member"].map(|path| format!("{HOME}/{path}"))
+    ["member", "default/member"].map(|path| format!("{CONVENTIONAL_HOME}/{path}"))
 }
 
 #[cfg(test)]

@@ -45,6 +45,7 @@ pub enum Question {
 /// The results of the questions, and of other probes that only clusters need. `None` means that the
 /// question was not asked.
 #[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent answers")]
 pub struct Answers {
     /// The members' user and the files that `auth-token` names, if either changes.
     pub access: Option<Observed>,
@@ -60,6 +61,8 @@ pub struct Answers {
     pub authorities: Vec<Certificate>,
     /// This run generates the root of the CA, so only this provider has issued certificates.
     pub is_root_new: bool,
+    /// The configuration leaves `data_dir` to the provider.
+    pub is_data_dir_unset: bool,
     /// The backup to restore, and its manifest if known.
     pub backup: Option<(String, Option<backup::Manifest>)>,
     /// The backup to restore is only the latest one so far, and the apply selects again.
@@ -94,7 +97,7 @@ pub fn questions(stage: CheckStage, view: &View) -> Vec<Question> {
         // A new host may have another architecture.
         (
             Question::Releases,
-            stage == CheckStage::PlanCreation
+            (stage == CheckStage::PlanCreation && !desired.is_version_open)
                 || !view.joining.is_empty()
                 || changes(|was, now| was.version != now.version),
         ),

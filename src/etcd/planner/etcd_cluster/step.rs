@@ -136,6 +136,8 @@ pub enum Step {
         user: Option<String>,
         /// The new version, if it changes.
         version: Option<String>,
+        /// The new `data_dir`, if the member's directory is renamed while it is stopped.
+        data_dir: Option<String>,
     },
     /// Stops all reachable members and starts them concurrently, when peers reject their
     /// certificates.

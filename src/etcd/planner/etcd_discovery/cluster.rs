@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use formats::endpoint::{Endpoint, has_scheme};
 
-use super::{member::UnmanagedMember, tool::Tool};
+use super::member::UnmanagedMember;
 use crate::{
     config::{address, common::Common, node::NodeConfig},
     etcd_cluster::{
         Config,
         takeover::{other_route, peer_url},
     },
-    host::debian_package,
+    host::conventional_home,
     name::{Name, NodeKey},
     observation::facts::{EtcdFact, MemberFact},
     options::found::{configured, left_out},
@@ -199,17 +199,12 @@ impl UnmanagedCluster<'_> {
         })
     }
 
-    /// The `data_dir` to configure. `None` selects the default, which is unsafe only on a host with
-    /// Debian's package.
+    /// The `data_dir` to configure. `None` selects the default.
     fn data_dir(&self) -> Option<String> {
-        let members = || self.members.iter().map(|(_, member, _)| member);
-        members().find(|member| {
-            member.tool == Tool::Debian || debian_package::is_on(&member.host_facts)
-        })?;
-        let safe = members().map(|member| {
-            debian_package::safe_data_dir(&member.host_facts, member.data_directory()?)
+        let chosen = self.members.iter().map(|(_, member, _)| {
+            conventional_home::data_dir_beside(&member.host_facts, member.data_directory()?)
         });
-        safe.reduce(|one, other| one.filter(|one| Some(one) == other.as_ref()))?
+        chosen.reduce(|one, other| one.filter(|one| Some(one) == other.as_ref()))?
     }
 
     /// The host and port of each member's URL in the member list, or why one cannot be used.

@@ -237,6 +237,7 @@ mod tests {
                 key_file: String::new(),
             },
             configuration_file: spec.configuration_path(&key),
+            data_directory: String::new(),
         };
         let passes = |observed: &etcd_cluster::Observed| {
             let mut diagnostics = Diagnostics::default();

@@ -114,7 +114,9 @@ pub fn diagnose(
     problems
         .extend(hosts(desired, observed).filter_map(|(key, host)| slow_disk(desired, key, host)));
     problems.extend(clock_skew(desired, observed));
-    problems.extend(vulnerable_version(desired));
+    if problems.iter().all(|problem| problem.kind != ProblemKind::UpgradeDeferred) {
+        problems.extend(vulnerable_version(desired));
+    }
     if dependents.iter().all(|dependent| dependent.backup.is_none()) {
         problems.push(no_schedule(desired, observed));
     }
@@ -163,6 +165,10 @@ fn checks(state: &ClusterState<'_>, ca: Option<&Authority>) -> Vec<Check> {
             "no connection to",
             &|key| state.host(key).is_some(),
         ),
+        Check {
+            subject: format!("etcd's advisories up to {}", version::TABLE_DATE),
+            obstacle: None,
+        },
         check("disk latency", "no measurement on", &|key| {
             state.member(key).is_some_and(|etcd| etcd.disk_ms.observed().is_some())
         }),
@@ -307,15 +313,12 @@ fn clock_skew(desired: &Desired, observed: &Observed) -> Option<Problem> {
 }
 
 fn vulnerable_version(desired: &Desired) -> Option<Problem> {
-    let line = version::line(&desired.version)?;
-    (desired.version.patch < line.floor).then(|| {
-        let sentence = format!(
-            "etcd {} has known vulnerabilities: set version = \"{}\" and apply",
-            desired.version,
-            line.newest_version()
-        );
-        Problem::new(ProblemKind::VulnerableVersion, sentence).without_remedy()
-    })
+    let update = version::security_update(&desired.version)?;
+    let sentence = format!(
+        "etcd {} has known vulnerabilities: set version = \"{update}\" and apply",
+        desired.version
+    );
+    Some(Problem::new(ProblemKind::VulnerableVersion, sentence).without_remedy())
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use formats::{
     pki::ca::{self, CONFIGURATION, INTERMEDIATE, ROOT},
 };
 
+use super::upgrade::Versions;
 use super::{
     copies,
     desired::Desired,
@@ -29,8 +30,10 @@ use crate::{
     name::NodeKey,
     observation::facts::{FileFact, HostFacts, UnitFact},
     pki::issuer::reserved_ca_name,
-    release::{archive::Project, binaries::archive_mismatch, version},
+    release::tools::STEP_CA,
+    release::{archive::Project, binaries::archive_mismatch},
 };
+use semver::Version;
 
 /// One difference on a host. It has no step if keys are missing that only an operator can restore.
 type Finding = finding::Finding<Option<Step>>;
@@ -67,12 +70,13 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
         return Vec::new();
     };
     let node = || key.clone();
+    let versions = Versions::on(desired, observed, key);
     let files = files(desired, host);
     let source = copies::source(desired, observed);
     // Keys are generated only on the active node, and only if no node has any.
     let is_copy = source.unwrap_or(&desired.active) != key;
     if !is_copy && desired.restore.is_some() && source.is_none() {
-        return restoration(desired, key, host);
+        return restoration(desired, &versions, key, host);
     }
     if !is_copy {
         let lost = missing_keys(desired, host, files);
@@ -106,8 +110,8 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
     if host.owner.is_none() || (reconfigured && must_record_restart) {
         found.push(pending(Step::PrepareHost { node: node() }));
     }
-    let layout = layout(desired, names::link(desired.instance.as_ref(), host));
-    binaries(desired, &layout, key, host, &mut found);
+    let layout = layout(desired, names::link(desired.instance.as_ref(), host), &versions);
+    binaries(desired, &layout, &versions, key, host, &mut found);
     if let (Some(from), Some(fault)) = (source.cloned(), &fault) {
         let copy = Step::CopyKeys { node: node(), from };
         found.push(drift(fault.clone(), copy));
@@ -129,14 +133,17 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
         }
     }
     permissions(desired, host, &configure, &mut found);
-    unit_file(desired, &layout, key, host, &mut found);
+    let unit_file = unit_file(desired, &layout, key, host);
+    // Without the active node, only drift is worth an apply that fails.
+    let is_due = |one: &Finding| one.cause != Cause::Pending || !upgrade::waits(desired, observed);
+    found.extend(unit_file.filter(is_due));
     sudo_rules(desired, &layout, key, host, &mut found);
     let has_keys = !is_copy || source.is_some();
     if has_keys {
         found.extend(previous_unit(desired, key, host));
     }
     if has_keys && desired.runs_on(key) {
-        unit(desired, key, host, reconfigured, &mut found);
+        unit(desired, &versions.step_ca, key, host, reconfigured, &mut found);
     }
     role(desired, key, host, reconfigured, &mut found);
     if is_being_created(desired, host) {
@@ -147,15 +154,20 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
 
 /// Brings the keys back to the active node. `Configure`, unlike `Initialise`, never generates a
 /// key.
-fn restoration(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<Finding> {
+fn restoration(
+    desired: &Desired,
+    versions: &Versions,
+    key: &NodeKey,
+    host: &HostFacts,
+) -> Vec<Finding> {
     let node = || key.clone();
-    let layout = layout(desired, names::link(desired.instance.as_ref(), host));
+    let layout = layout(desired, names::link(desired.instance.as_ref(), host), versions);
     let mut found = vec![pending(Step::PrepareHost { node: node() })];
-    binaries(desired, &layout, key, host, &mut found);
+    binaries(desired, &layout, versions, key, host, &mut found);
     found.push(drift("no node has the CA's keys".to_owned(), Step::RestoreKeys { node: node() }));
     found.push(pending(Step::Configure { node: node() }));
-    unit_file(desired, &layout, key, host, &mut found);
-    unit(desired, key, host, true, &mut found);
+    found.extend(unit_file(desired, &layout, key, host));
+    unit(desired, &versions.step_ca, key, host, true, &mut found);
     found
 }
 
@@ -338,15 +350,17 @@ fn files(desired: &Desired, host: &HostFacts) -> Files {
 fn binaries(
     desired: &Desired,
     layout: &Layout<Part>,
+    versions: &Versions,
     key: &NodeKey,
     host: &HostFacts,
     found: &mut Vec<Finding>,
 ) {
     let mut causes = layout.differences(Part::Binaries, host);
-    for (project, version) in [(Project::StepCa, version::STEP_CA), (Project::Step, version::STEP)]
+    for (project, version) in
+        [(Project::StepCa, &versions.step_ca), (Project::Step, &versions.step)]
     {
         causes
-            .extend(archive_mismatch(project, &version, host, &desired.archives).map(Cause::Drift));
+            .extend(archive_mismatch(project, version, host, &desired.archives).map(Cause::Drift));
     }
     let step = Step::InstallBinaries { node: key.clone() };
     found.extend(causes.into_iter().map(|cause| Finding { cause, step: Some(step.clone()) }));
@@ -380,8 +394,7 @@ fn unit_file(
     layout: &Layout<Part>,
     key: &NodeKey,
     host: &HostFacts,
-    found: &mut Vec<Finding>,
-) {
+) -> Option<Finding> {
     let instance = desired.instance.as_ref();
     let name = names::unit(instance);
     let cause = if let Some(cause) = layout.differences(Part::Unit, host).pop() {
@@ -394,9 +407,9 @@ fn unit_file(
     } else if host.timer_helper == Some(false) {
         Cause::Drift(format!("{TIMER_HELPER}, which {name} runs, is missing or does not start"))
     } else {
-        return;
+        return None;
     };
-    found.push(Finding { cause, step: Some(Step::WriteFiles { node: key.clone() }) });
+    Some(Finding { cause, step: Some(Step::WriteFiles { node: key.clone() }) })
 }
 
 /// Why step-ca must be restarted although its files may be intact now.
@@ -410,6 +423,7 @@ fn loaded_edit(desired: &Desired, host: &HostFacts) -> Option<String> {
 
 fn unit(
     desired: &Desired,
+    version: &Version,
     key: &NodeKey,
     host: &HostFacts,
     reconfigured: bool,
@@ -425,12 +439,16 @@ fn unit(
     let is_overridden =
         fact.is_some_and(|unit| drop_in::overriding(unit, host.files.get(&file.path)).is_some());
     let runs_other_binary = !is_overridden
-        && fact.zip(host.files.get(&names::binary())).is_some_and(|(unit, binary)| {
+        && fact.zip(host.files.get(&STEP_CA.binary(version))).is_some_and(|(unit, binary)| {
             !unit.executable_sha256.is_empty() && unit.executable_sha256 != binary.recorded_sha256
         });
     // The binary is replaced first.
+    let is_upgraded = STEP_CA.has_earlier(host)
+        && *version == STEP_CA.current()
+        && !host.files.contains_key(&STEP_CA.binary(version));
     let is_replaced = !is_overridden
-        && archive_mismatch(Project::StepCa, &version::STEP_CA, host, &desired.archives).is_some();
+        && (is_upgraded
+            || archive_mismatch(Project::StepCa, version, host, &desired.archives).is_some());
     if !fact.is_some_and(UnitFact::is_up) {
         found.push(drift(format!("unit {name} is stopped"), Step::StartUnit { node: node() }));
         found.push(pending(Step::AwaitHealthy { node: node() }));

@@ -155,7 +155,13 @@ mod tests {
     fn a_copy_is_accepted_if_it_is_newer_than_the_standby_or_the_state() {
         let record = |number| {
             let (digests, by) = Default::default();
-            Some(Generation { id: read(&two()).id, number, digests, by })
+            Some(Generation {
+                id: read(&two()).id,
+                number,
+                digests,
+                by,
+                has_default_version: false,
+            })
         };
         for (own, of_standby, expected) in [(3, 4, true), (3, 2, false), (5, 5, false)] {
             for restore in [None, Some("latest")] {

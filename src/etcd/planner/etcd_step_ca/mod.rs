@@ -45,3 +45,4 @@ pub use render::{file as unit_file, starting as unit_file_starting};
 pub use run::{manifest, stops, unreachable_standbys};
 pub use step::Step;
 pub use takeover::is_port_held;
+pub use upgrade::Versions;

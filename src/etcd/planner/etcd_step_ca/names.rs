@@ -6,7 +6,7 @@ pub use formats::pki::ca::{directory, owner, user};
 use crate::{
     name::Name,
     observation::facts::{FileKind, HostFacts},
-    release::{archive::Project, version},
+    release::tools::STEP_CA,
 };
 
 /// The symlink through which units start step-ca.
@@ -15,15 +15,12 @@ pub const LINK: &str = "/opt/bin/step-ca";
 /// Replaces [`LINK`] on a host where another tool has installed its own step-ca there.
 pub const SPARE_LINK: &str = "/opt/step-ca/step-ca";
 
-/// Path of the installed step-ca.
-pub(super) fn binary() -> String {
-    format!("{}/step-ca", Project::StepCa.directory(&version::STEP_CA))
-}
-
 /// Whether something other than the provider's symlink is at `path`.
 pub(super) fn is_occupied(path: &str, host: &HostFacts) -> bool {
+    let binaries = STEP_CA.versions().map(|version| STEP_CA.binary(&version));
     host.files.get(path).is_some_and(|file| {
-        file.kind != FileKind::Link || (file.owner.is_empty() && file.link_target != binary())
+        file.kind != FileKind::Link
+            || (file.owner.is_empty() && !binaries.contains(&file.link_target))
     })
 }
 

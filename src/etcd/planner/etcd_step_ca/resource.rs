@@ -120,8 +120,13 @@ impl OnHosts for Desired {
             (None, Some(_)) => "generate the signing key, its certificate signing request and",
             (None, None) => "generate the root, the intermediate and",
         };
+        // A recovery also accepts the earlier versions.
+        let binaries = match self.restore {
+            Some(_) => "step-ca and step".to_owned(),
+            None => format!("step-ca {} and step {}", version::STEP_CA, version::STEP),
+        };
         let mut steps = vec![
-            format!("install step-ca {} and step {} on {active}", version::STEP_CA, version::STEP),
+            format!("install {binaries} on {active}"),
             format!("{keys} provisioner {} on {active}", self.provisioner),
         ];
         let previous = self.previous_unit.iter();

@@ -1,12 +1,56 @@
-//! Decides when a CA of an earlier release gets the provisioners that keep serial numbers.
+//! Decides when a CA of an earlier release gets the current step-ca, unit and provisioners.
 //!
-//! That update needs the active node, and makes every consumer reissue its certificates. Core skips
-//! a cluster if the update of its CA fails. For example, a user installs this release to recover a
-//! cluster whose first host, which also had the CA, is lost. So the CA stays as it is while its
-//! active node is down, and is updated once that node returns or another one becomes active.
+//! An update needs the active node, and Core skips a cluster if the update of its CA fails. For
+//! example, a user installs this release to recover a cluster whose first host, which also had the
+//! CA, is lost. So the CA stays as it is while its active node is down, and is upgraded once that
+//! node returns or another one becomes active.
+
+use semver::Version;
 
 use super::{config::Config, desired::Desired, observed::Observed};
-use crate::observation::facts::{CaFact, Fact};
+use crate::{
+    lifecycle::on_hosts::OnHostsExt as _,
+    name::NodeKey,
+    observation::facts::{CaFact, Fact},
+    release::{
+        tools::{STEP, STEP_CA, Tool},
+        version::EARLIER_STEP,
+    },
+};
+
+/// The versions of the binaries on a host of the CA.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Versions {
+    pub step_ca: Version,
+    pub step: Version,
+}
+
+impl Default for Versions {
+    fn default() -> Self {
+        Self { step_ca: STEP_CA.current(), step: STEP.current() }
+    }
+}
+
+impl Versions {
+    pub fn on(desired: &Desired, observed: &Observed, key: &NodeKey) -> Self {
+        let Some(host) = observed.host(key) else { return Self::default() };
+        let owner = desired.owner();
+        let version = |tool: Tool| {
+            if waits(desired, observed) && tool.has_earlier(host) && !tool.is_current(host, &owner)
+            {
+                EARLIER_STEP
+            } else {
+                tool.version_on(host, &owner)
+            }
+        };
+        Self { step_ca: version(STEP_CA), step: version(STEP) }
+    }
+}
+
+/// Whether every upgrade waits for the active node.
+pub(super) fn waits(desired: &Desired, observed: &Observed) -> bool {
+    is_down(observed, desired.active.as_str())
+}
 
 fn is_down(observed: &Observed, active: &str) -> bool {
     let mut hosts = observed.hosts.iter();
@@ -15,7 +59,7 @@ fn is_down(observed: &Observed, active: &str) -> bool {
 
 /// Whether the provisioners of a node are updated now.
 pub(super) fn is_due(desired: &Desired, observed: &Observed, ca: &CaFact) -> bool {
-    ca.has_outdated_provisioners && !is_down(observed, desired.active.as_str())
+    ca.has_outdated_provisioners && !waits(desired, observed)
 }
 
 impl Config {

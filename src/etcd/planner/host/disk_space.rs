@@ -13,7 +13,7 @@ pub const BINARIES: (&str, u64) = ("/opt", 300 << 20);
 /// Where members store their data, and the bytes that a new member needs at once: two WAL segments,
 /// an initial database and some headroom. A member that runs out of space during its first start
 /// leaves a data directory that it can never open.
-pub const DATA: (&str, u64) = ("/var/lib/etcd", 200 << 20);
+pub const DATA_BYTES: u64 = 200 << 20;
 
 /// etcd allocates the next segment of its write-ahead log at this size, and exits if that fails.
 const WAL_SEGMENT_BYTES: u64 = 64_000_000;
@@ -102,7 +102,7 @@ mod tests {
         check(
             "h",
             &host,
-            &[BINARIES, DATA],
+            &[BINARIES, ("/var/lib/etcd", DATA_BYTES)],
             &crate::config::node::NODES.key("1"),
             &mut diagnostics,
         );

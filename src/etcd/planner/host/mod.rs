@@ -1,6 +1,6 @@
 //! Files, units, permissions and disk space on a host.
 
-pub mod debian_package;
+pub mod conventional_home;
 pub mod disk_space;
 pub(crate) mod drop_in;
 pub(crate) mod expected;

@@ -125,10 +125,10 @@ mod tests {
     fn refuses_what_the_helper_would_refuse() {
         for file in [
             ("/opt/etcd", FileKind::File, ""),
-            ("/opt/bin/etcd-3.5.35", FileKind::File, ""),
-            ("/opt/bin/etcd-3.5.35", FileKind::Link, "/usr/bin/etcd"),
-            ("/opt/etcd/3.5.35", FileKind::Directory, ""),
-            ("/opt/step-ca/0.30.2", FileKind::File, ""),
+            ("/opt/bin/etcd-3.5.37", FileKind::File, ""),
+            ("/opt/bin/etcd-3.5.37", FileKind::Link, "/usr/bin/etcd"),
+            ("/opt/etcd/3.5.37", FileKind::Directory, ""),
+            ("/opt/step-ca/0.31.0", FileKind::File, ""),
             ("/etc/systemd/system/etcd-k8s-1.service", FileKind::File, ""),
         ] {
             let mut host = host(&[file]);
@@ -144,11 +144,11 @@ mod tests {
             ("/opt/bin", FileKind::Directory, ""),
             ("/opt/bin/step-ca", FileKind::File, ""),
             ("/opt/bin/etcd-archive", FileKind::Directory, ""),
-            ("/opt/bin/etcd-3.5.35", FileKind::Link, "/opt/etcd/3.5.35/etcd"),
-            ("/opt/step/0.30.2", FileKind::Directory, ""),
+            ("/opt/bin/etcd-3.5.37", FileKind::Link, "/opt/etcd/3.5.37/etcd"),
+            ("/opt/step/0.31.1", FileKind::Directory, ""),
             ("/etc/systemd/system/other.service", FileKind::File, ""),
         ]);
-        let shared = host.files.get_mut("/opt/step/0.30.2").expect("a file");
+        let shared = host.files.get_mut("/opt/step/0.31.1").expect("a file");
         shared.owner = "etcd_cluster/other".to_owned();
         assert_eq!(problems(&host).len(), 0);
     }
@@ -156,8 +156,8 @@ mod tests {
     #[test]
     fn warns_about_binaries_that_may_be_identical() {
         let host = host(&[
-            ("/opt/step/0.30.2", FileKind::Directory, ""),
-            ("/opt/step/0.30.2/step", FileKind::File, ""),
+            ("/opt/step/0.31.1", FileKind::Directory, ""),
+            ("/opt/step/0.31.1/step", FileKind::File, ""),
         ]);
         assert_eq!(problems(&host), [false]);
     }

@@ -139,6 +139,7 @@ mod tests {
     fn age(own: Option<u32>) -> StateAge {
         let host = |(id, number): (&str, u32)| {
             let generation = Generation {
+                has_default_version: false,
                 id: id.to_owned(),
                 number,
                 digests: digests(&format!("c{number}"), Some("members")),

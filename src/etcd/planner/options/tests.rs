@@ -11,7 +11,7 @@ fn check(version: &str, extra: &[(&str, &str)]) -> Vec<String> {
 
 /// Like [`check`], for attributes and the default version.
 fn attributes(given: &[(&'static str, &str)]) -> Vec<String> {
-    read("3.5.35", given, &[])
+    read("3.5.37", given, &[])
 }
 
 fn read(version: &str, given: &[(&'static str, &str)], extra: &[(&str, &str)]) -> Vec<String> {
@@ -36,7 +36,7 @@ fn read(version: &str, given: &[(&'static str, &str)], extra: &[(&str, &str)]) -
 #[test]
 fn writes_values_as_etcd_reads_them() {
     let lines = check(
-        "3.7.3",
+        "3.7.5",
         &[
             ("max-request-bytes", "3145728"),
             ("enable-pprof", "true"),
@@ -64,16 +64,16 @@ fn writes_values_as_etcd_reads_them() {
 #[test]
 fn names_follow_the_version() {
     let option = [("snapshot-catchup-entries", "5000")];
-    assert_eq!(check("3.5.35", &option), ["experimental-snapshot-catch-up-entries: 5000"]);
-    for version in ["3.6.16", "3.7.3"] {
+    assert_eq!(check("3.5.37", &option), ["experimental-snapshot-catch-up-entries: 5000"]);
+    for version in ["3.6.18", "3.7.5"] {
         assert_eq!(check(version, &option), ["snapshot-catchup-entries: 5000"]);
     }
     let later = [("max-learners", "2")];
     assert_eq!(
-        check("3.5.35", &later),
+        check("3.5.37", &later),
         ["error extra_options.max-learners: Option requires a later etcd version"]
     );
-    assert_eq!(check("3.6.16", &later), ["max-learners: 2"]);
+    assert_eq!(check("3.6.18", &later), ["max-learners: 2"]);
 }
 
 #[test]
@@ -100,7 +100,7 @@ fn refuses_values_of_another_type() {
         ("cors", "https://a.example"),
     ] {
         let wrong = format!("error extra_options.{name}: Invalid value");
-        assert_eq!(check("3.5.35", &[(name, value)]), [wrong], "{value}");
+        assert_eq!(check("3.5.37", &[(name, value)]), [wrong], "{value}");
     }
 }
 
@@ -108,7 +108,7 @@ fn refuses_values_of_another_type() {
 fn refuses_numbers_that_etcd_cannot_hold() {
     for (name, value) in [("max-request-bytes", "-1"), ("max-txn-ops", "9223372036854775808")] {
         let wrong = format!("error extra_options.{name}: Value out of range");
-        assert_eq!(check("3.5.35", &[(name, value)]), [wrong], "{value}");
+        assert_eq!(check("3.5.37", &[(name, value)]), [wrong], "{value}");
     }
 }
 
@@ -116,7 +116,7 @@ fn refuses_numbers_that_etcd_cannot_hold() {
 fn refuses_what_the_provider_sets_itself() {
     for name in ["data-dir", "force-new-cluster", "initial-cluster-state"] {
         assert_eq!(
-            check("3.5.35", &[(name, "x")]),
+            check("3.5.37", &[(name, "x")]),
             [format!("error extra_options.{name}: Option is set by the provider")]
         );
     }
@@ -124,7 +124,7 @@ fn refuses_what_the_provider_sets_itself() {
 
 #[test]
 fn rejects_an_unknown_option_with_a_suggestion() {
-    let version = crate::release::version::default_version();
+    let version = crate::release::version::latest_version();
     let mut diagnostics = Diagnostics::default();
     let options = OptionsConfig {
         extra_options: [("max-request-byte", "1")].into_iter().collect(),
@@ -185,7 +185,7 @@ const FLAGS: &str = "\
 #[test]
 fn every_flag_is_accepted_or_rejected_with_a_reason() {
     for name in FLAGS.split_whitespace() {
-        for version in ["3.5.35", "3.6.16", "3.7.3"] {
+        for version in ["3.5.37", "3.6.18", "3.7.5"] {
             let lines = check(version, &[(name, "nonsense")]);
             assert!(!lines.concat().contains("Unknown option"), "{name}");
         }
@@ -223,8 +223,8 @@ fn accepts_any_name_and_writes_the_one_of_the_version() {
         ),
         ("log-outputs", "stdout", "log-outputs: [stdout]", "log-outputs: [stdout]"),
     ] {
-        assert_eq!(check("3.5.35", &[(given, value)]), [in_3_5]);
-        assert_eq!(check("3.7.3", &[(given, value)]), [in_3_7]);
+        assert_eq!(check("3.5.37", &[(given, value)]), [in_3_5]);
+        assert_eq!(check("3.7.5", &[(given, value)]), [in_3_7]);
     }
     for (given, value, wrong) in [
         ("feature-gates", "Nonsense=true", "Unknown option"),
@@ -236,11 +236,11 @@ fn accepts_any_name_and_writes_the_one_of_the_version() {
         ("listen-client-http-urls", "http://0.0.0.0:8080", "Option is set by the provider"),
     ] {
         let wrong = format!("error extra_options.{given}: {wrong}");
-        assert_eq!(check("3.6.16", &[(given, value)]), [wrong], "{value}");
+        assert_eq!(check("3.6.18", &[(given, value)]), [wrong], "{value}");
     }
     let twice = [("corrupt-check-time", "1h"), ("experimental-corrupt-check-time", "2h")];
     assert_eq!(
-        check("3.6.16", &twice)[1..],
+        check("3.6.18", &twice)[1..],
         ["error extra_options.experimental-corrupt-check-time: Duplicate option"]
     );
 }
@@ -298,7 +298,7 @@ fn checks_sizes_and_retention() {
 #[test]
 fn an_explicit_default_is_no_change() {
     assert_eq!(attributes(&[("snapshot_count", "10000")]), [""; 0]);
-    assert_eq!(check("3.6.16", &[("enable-grpc-gateway", "false")]), [""; 0]);
+    assert_eq!(check("3.6.18", &[("enable-grpc-gateway", "false")]), [""; 0]);
 }
 
 #[test]

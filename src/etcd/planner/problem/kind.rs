@@ -208,6 +208,14 @@ kinds! {
         "Members accept revoked certificates until they are restarted",
         "When a restart is acceptable, change restart_trigger and apply.",
         NEEDS_CONFIGURATION;
+    UpgradeDeferred(Warning, Problems):
+        "The default etcd version has known vulnerabilities, and its upgrade waits",
+        "When a restart is acceptable, set version to the latest patch release and apply.",
+        NEEDS_CONFIGURATION;
+    DataAtRisk(Warning, Problems):
+        "Debian's package or kubeadm can delete the members' data",
+        "Set data_dir to a directory outside /var/lib/etcd, and apply.",
+        NEEDS_CONFIGURATION;
     RevocationListFull(Warning, Problems):
         "The revocation list has no room for the certificates of a former member",
         "Rotate the CA to end that access. The list stays full, so destroy client certificates \

@@ -34,7 +34,7 @@ impl Project {
         }
     }
 
-    /// The directory of a version's binaries on a host: `/opt/etcd/3.5.35`.
+    /// The directory of a version's binaries on a host: `/opt/etcd/3.5.37`.
     pub fn directory(self, version: &Version) -> String {
         format!("{}/{version}", self.parent_directory())
     }
@@ -87,7 +87,7 @@ impl Release {
         }
     }
 
-    /// Path of the archive in a mirror: `etcd/v3.5.35/etcd-v3.5.35-linux-amd64.tar.gz`.
+    /// Path of the archive in a mirror: `etcd/v3.5.37/etcd-v3.5.37-linux-amd64.tar.gz`.
     pub fn mirror_path(&self) -> String {
         format!("{}/v{}/{}", self.project.folder(), self.version, self.file_name())
     }

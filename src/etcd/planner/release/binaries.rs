@@ -7,7 +7,6 @@ use crate::{
     release::{
         archive::{Architecture, Project, Release},
         checksums::Archives,
-        version,
     },
 };
 
@@ -17,20 +16,19 @@ pub const STEP_LINK: &str = "/opt/bin/step";
 /// The directory of the links to the binaries.
 const LINK_DIRECTORY: &str = "/opt/bin";
 
-/// The step CLI, with which operators can inspect certificates.
-pub fn step_binary() -> String {
-    format!("{}/step", Project::Step.directory(&version::STEP))
-}
-
 /// The directories of a release and of the step CLI, each after its parent.
-pub(crate) fn binary_directories(project: Project, version: &Version) -> Vec<String> {
+pub(crate) fn binary_directories(
+    project: Project,
+    version: &Version,
+    step: &Version,
+) -> Vec<String> {
     vec![
         "/opt".to_owned(),
         LINK_DIRECTORY.to_owned(),
         project.parent_directory(),
         Project::Step.parent_directory(),
         project.directory(version),
-        Project::Step.directory(&version::STEP),
+        Project::Step.directory(step),
     ]
 }
 

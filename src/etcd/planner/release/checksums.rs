@@ -116,7 +116,7 @@ mod tests {
     #[test]
     fn the_default_releases_have_known_checksums() {
         let archives = Archives::trusting("").expect("nothing is wrong");
-        let etcd = release(Project::Etcd, &version::default_version(), Architecture::Amd64);
+        let etcd = release(Project::Etcd, &version::latest_version(), Architecture::Amd64);
         let desired = archives.expected(&etcd).expect("a hash");
         assert_eq!(desired.sha256, NEWEST);
         for line in version::LINES {
@@ -154,7 +154,7 @@ mod tests {
     fn the_users_file_has_the_highest_precedence_and_the_cluster_the_lowest() {
         let own = "0123456789ABCDEF".repeat(4);
         let other = "1".repeat(64);
-        let etcd = release(Project::Etcd, &version::default_version(), Architecture::Amd64);
+        let etcd = release(Project::Etcd, &version::latest_version(), Architecture::Amd64);
         let cluster = BTreeMap::from([("amd64".to_owned(), other.clone())]);
         let file = format!("# mine\n\n{own} *archives/{}\n", etcd.file_name());
         let checksum = |archives: Archives| {

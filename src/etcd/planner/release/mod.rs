@@ -3,4 +3,5 @@
 pub mod archive;
 pub mod binaries;
 pub mod checksums;
+pub mod tools;
 pub mod version;

@@ -143,7 +143,13 @@ fn only_the_healthy_cluster_of_a_current_state_is_written_to() {
     assert_eq!(replaced, Err(Refusal::OtherCluster("3".to_owned())));
     let outdated = destination(&|facts| {
         let (id, by) = (desired.id.clone(), "ci".to_owned());
-        let later = Generation { id, number: 2, digests: Digests::default(), by };
+        let later = Generation {
+            id,
+            number: 2,
+            digests: Digests::default(),
+            by,
+            has_default_version: false,
+        };
         host_mut(facts, "2").generation = Some(later);
     });
     assert_eq!(outdated, Err(Refusal::OutdatedState("ci".to_owned())));

@@ -23,9 +23,9 @@ fn summary_lists_problems_below_the_tables_by_severity() {
     let fleet = fleet(vec![healthy("k8s"), degraded("events"), full, unreachable]);
     expect![[r#"
         HEALTH    CLUSTER  MEMBERS  LEADER  VERSION  DATABASE      ALARMS   CERTS EXPIRE  LAST BACKUP  DRIFT
-        warning   events   2 of 3   1       3.5.35   21 MiB (1%)   none     729 days      25 min ago   1
-        critical  full     3 of 3   1       3.5.35   2 GiB (100%)  NOSPACE  729 days      25 min ago   none
-        ready     k8s      3 of 3   1       3.5.35   21 MiB (1%)   none     729 days      25 min ago   none
+        warning   events   2 of 3   1       3.5.37   21 MiB (1%)   none     729 days      25 min ago   1
+        critical  full     3 of 3   1       3.5.37   2 GiB (100%)  NOSPACE  729 days      25 min ago   none
+        ready     k8s      3 of 3   1       3.5.37   21 MiB (1%)   none     729 days      25 min ago   none
         unknown   remote   0 of 3   none    unknown  unknown       none     unknown       none         none
 
         HEALTH  CA    HOST       CONSUMERS  EXPIRES    STANDBY            LAST BACKUP
@@ -48,9 +48,9 @@ fn a_single_cluster_lists_its_members() {
         Last backup  25 min ago (schedule k8s, s3://acme-backups/k8s/)
 
         NODE  HOST       ROLE      VERSION  DATABASE  UPTIME  CLIENT URL
-        1     10.0.1.11  leader    3.5.35   21 MiB    59 min  https://10.0.1.11:2379
+        1     10.0.1.11  leader    3.5.37   21 MiB    59 min  https://10.0.1.11:2379
         2     10.0.1.12  down                                 https://10.0.1.12:2379
-        3     10.0.1.13  follower  3.5.35   21 MiB    59 min  https://10.0.1.13:2379
+        3     10.0.1.13  follower  3.5.37   21 MiB    59 min  https://10.0.1.13:2379
 
         warning  member 2 is stopped
     "#]]

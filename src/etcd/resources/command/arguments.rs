@@ -454,7 +454,7 @@ pub(super) struct DiscoverArguments {
 pub(super) struct MirrorArguments {
     /// The mirror directory. It is created if necessary, and other files in it are kept
     pub(super) directory: String,
-    /// The etcd versions to download (default: the latest 3.5, which a cluster without a version
+    /// The etcd versions to download (default: the latest, which a new cluster without a version
     /// gets)
     #[arg(value_name = "VERSION")]
     pub(super) versions: Vec<String>,

@@ -25,7 +25,7 @@ use crate::download::{
 pub(super) enum Error {
     #[error("specify the mirror directory: terraform-provider-etcd mirror DIRECTORY [VERSION...]")]
     NoDirectory,
-    #[error("{0} is not an etcd version such as 3.5.35")]
+    #[error("{0} is not an etcd version such as 3.5.37")]
     Version(String),
     #[error("{0}")]
     Checksums(String),
@@ -115,7 +115,7 @@ fn releases(
     let parse = |text: &String| version::plain(text).ok_or_else(|| Error::Version(text.clone()));
     let mut etcd: Vec<Version> = versions.iter().map(parse).collect::<Result<_, _>>()?;
     if etcd.is_empty() {
-        etcd.push(version::default_version());
+        etcd.push(version::latest_version());
     }
     let etcd = etcd.into_iter().map(|version| (Project::Etcd, version));
     let ca = [(Project::StepCa, version::STEP_CA), (Project::Step, version::STEP)];

@@ -76,6 +76,7 @@ fn members(cluster: &ClusterHandle) -> BTreeMap<NodeKey, Member> {
                 key_file: files.key_file.or_default(),
             },
             configuration_file: member.configuration_file.cloned()?,
+            data_directory: member.data_directory.or_default(),
         };
         Some((NodeKey::parse(key).ok()?, member))
     };

@@ -176,6 +176,7 @@ pub(crate) struct Transfer {
     /// Its checksum according to the source, if no other is known.
     published: OnceCell<ExpectedChecksum>,
     archive: OnceCell<Archive>,
+    pub(crate) is_available: OnceCell<bool>,
     /// The host that most recently offered it to others. Locked while it is uploaded, so that other
     /// hosts wait for the offer.
     pub(crate) offer: Mutex<Option<Offer>>,

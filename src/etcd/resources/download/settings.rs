@@ -25,7 +25,7 @@ pub struct EtcdConfig {
 #[derive(Clone, Default, PartialEq, Model)]
 pub(crate) struct Download {
     /// URL or local directory of a mirror with the archives and their checksum files, at paths such
-    /// as `etcd/v3.5.35/etcd-v3.5.35-linux-amd64.tar.gz`. Default: `ETCD_DOWNLOAD_MIRROR`,
+    /// as `etcd/v3.5.37/etcd-v3.5.37-linux-amd64.tar.gz`. Default: `ETCD_DOWNLOAD_MIRROR`,
     /// otherwise the projects' release pages.
     #[tf(optional)]
     mirror: Attr<String>,

@@ -20,9 +20,9 @@ fn release() -> Release {
 
 fn mirror(checksums: &str) -> (tempfile::TempDir, Downloads) {
     let directory = tempfile::tempdir().expect("a temporary directory");
-    let folder = directory.path().join("etcd/v3.5.35");
+    let folder = directory.path().join("etcd/v3.5.37");
     std::fs::create_dir_all(&folder).expect("a folder");
-    std::fs::write(folder.join("etcd-v3.5.35-linux-amd64.tar.gz"), b"archive").expect("a file");
+    std::fs::write(folder.join("etcd-v3.5.37-linux-amd64.tar.gz"), b"archive").expect("a file");
     std::fs::write(folder.join("SHA256SUMS"), checksums).expect("a file");
     let downloads = Downloads::new(Source::Directory(directory.path().to_owned()), None);
     (directory, downloads)
@@ -41,14 +41,14 @@ fn sha256() -> String {
 #[tokio::test]
 async fn takes_an_archive_from_a_directory_and_checks_it() {
     let (_directory, downloads) =
-        mirror(&format!("{}  etcd-v3.5.35-linux-amd64.tar.gz\n", sha256()));
+        mirror(&format!("{}  etcd-v3.5.37-linux-amd64.tar.gz\n", sha256()));
     let archive = downloads.archive(&release(), None).await.expect("an archive");
     assert_eq!(archive.sha256, sha256());
 }
 
 #[tokio::test]
 async fn rejects_a_checksum_mismatch_and_names_the_checksum_source() {
-    let (_directory, downloads) = mirror(&format!("{SHA256}  etcd-v3.5.35-linux-amd64.tar.gz\n"));
+    let (_directory, downloads) = mirror(&format!("{SHA256}  etcd-v3.5.37-linux-amd64.tar.gz\n"));
     let error = downloads.archive(&release(), None).await.expect_err("other bytes");
     let text = error.to_string();
     assert!(text.contains(SHA256) && text.contains("the release's checksum file"), "{text}");
@@ -95,7 +95,7 @@ fn server(files: Vec<(String, u16, Vec<u8>, usize)>) -> (String, Requests) {
     (url, requests)
 }
 
-const ARCHIVE: &str = "etcd-v3.5.35-linux-amd64.tar.gz";
+const ARCHIVE: &str = "etcd-v3.5.37-linux-amd64.tar.gz";
 
 /// The server's files for an archive with this response.
 fn release_of(status: u16, short: usize) -> Vec<(String, u16, Vec<u8>, usize)> {
@@ -182,7 +182,7 @@ async fn a_plan_checks_availability_without_fetching() {
     let offered = downloads.offers(&release(), Some(&expected())).await;
     offered.expect("it is there");
     let requests = lock_ignoring_poison(&requests).clone();
-    assert_eq!(requests, [format!("HEAD /etcd/v3.5.35/{ARCHIVE}")]);
+    assert_eq!(requests, [format!("HEAD /etcd/v3.5.37/{ARCHIVE}")]);
 }
 
 #[tokio::test]
@@ -246,7 +246,7 @@ fn hosts_download_only_on_request_and_only_from_a_url() {
     };
     assert_eq!(
         url("https://mirror.example/", "direct").as_deref(),
-        Some("https://mirror.example/etcd/v3.5.35/etcd-v3.5.35-linux-amd64.tar.gz")
+        Some("https://mirror.example/etcd/v3.5.37/etcd-v3.5.37-linux-amd64.tar.gz")
     );
     assert_eq!(url("/srv/mirror", "direct"), None);
     assert_eq!(url("https://mirror.example", "relay"), None);

@@ -28,16 +28,17 @@ use model::{Attr, Diagnostics};
 pub(crate) use observe::{member as member_query, old_member_requests, store_old_members};
 use planner::{
     etcd_cluster::{
-        Answers, Config, Desired, View,
+        Answers, ClusterState, Config, Desired, View,
         copies::has_unmanaged_data,
+        preflight::version_of_data,
         render::backup_to_restore,
-        state::{incarnation, unsaved_recovery},
+        state::{Upgrade, incarnation, unsaved_recovery},
         warn_if_still_full,
     },
-    lifecycle::check::CheckStage,
+    lifecycle::{check::CheckStage, on_hosts::OnHosts as _},
     name::NodeKey,
     observation::observed::Observed,
-    release::checksums::Archives,
+    release::{checksums::Archives, version::latest_version},
 };
 use runtime::{diagnostics::HostError, executor::Limits};
 use tf_plugin::provider::Change;
@@ -65,7 +66,25 @@ impl Hosted for Config {
     const SCHEMA_VERSION: i64 = 1;
 
     fn complete(change: &Change<Self>, planned: &mut Self, archives: &Archives) {
-        planned.complete(&change.prior, &change.config, archives);
+        let Change { prior, config, private, .. } = change;
+        let read = |values: &Self| config::read(values, archives, &mut Diagnostics::new()).desired;
+        if let Some(before) = read(prior).filter(|_| !change.is_creation()) {
+            let before = before.clone().with_previous(&before);
+            let upgrade =
+                Upgrade::due(&ClusterState::new(&before, &Observed::stored(private)), config);
+            if upgrade != Upgrade::default() {
+                upgrade.plan((prior, &before), read(planned).as_ref(), planned);
+            }
+        }
+        planned.complete(prior, config, archives);
+    }
+
+    fn has_default_version(&self) -> bool {
+        self.version.is_null() && self.release_sha256.is_null()
+    }
+
+    fn with_open_defaults(config: &Self, planned: &Self) -> Option<Self> {
+        config.takes_version_from_data().then(|| Self { version: Attr::Null, ..planned.clone() })
     }
 
     fn check(config: &Self, archives: &Archives) -> Diagnostics {
@@ -80,14 +99,6 @@ impl Hosted for Config {
         diagnostics.extend_in(Self::RESTORE, config.restore.or_default().check());
         diagnostics.extend(restore::check(&config.restore.or_default()));
         diagnostics
-    }
-
-    fn check_plan(change: &Change<Self>, _planned: &Self) -> Diagnostics {
-        if change.is_creation() {
-            change.config.check_default_version()
-        } else {
-            Diagnostics::new()
-        }
     }
 
     fn check_removal(state: &Self) -> Diagnostics {
@@ -116,6 +127,12 @@ impl ResourceType for EtcdCluster {
         unused::note(context, planned);
         restored::note(context, planned);
         Diagnostics::new()
+    }
+
+    fn choose(view: &View, planned: &mut Config) -> bool {
+        let version = version_of_data(view);
+        planned.version = version.clone().unwrap_or_else(latest_version).to_string().into();
+        version.is_some()
     }
 
     /// Only plans call this, so it can forget what a recreation restores again.
@@ -240,6 +257,7 @@ impl ResourceType for EtcdCluster {
     ) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             questions::query(target, stage, view, diagnostics).await;
+            view.answers.is_data_dir_unset = config.data_dir.is_null();
             let issuer = &view.desired.issuer;
             view.answers.is_root_new = !issuer.is_external()
                 && target.hosts.context().generates_root(issuer.name.as_str());

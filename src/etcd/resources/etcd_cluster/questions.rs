@@ -15,6 +15,7 @@ use planner::{
     lifecycle::{check::CheckStage, on_hosts::OnHostsExt as _, unchecked},
     name::NodeKey,
     observation::facts::Fact,
+    release::tools,
 };
 use runtime::diagnostics;
 use semver::Version;
@@ -27,6 +28,7 @@ use crate::{
     on_hosts::{Target, check_joining, observe::probe},
     pki::authorities,
     remote::{
+        archives::{Supply, refuse_mirror_checksum},
         copies::{
             Buckets, {self},
         },
@@ -191,6 +193,10 @@ async fn check_releases_available(
     let desired = &target.desired;
     let context = target.hosts.context();
     let observed = architectures(facts);
+    let supply = Supply::new(&target.hosts, &desired.archives);
+    let mut new_hosts = facts.clone();
+    new_hosts.retain(|_, fact| fact.known().is_some_and(|host| host.owner.is_none()));
+    supply.require_tools(&[tools::STEP], &new_hosts, true, diagnostics).await;
     let path =
         cluster::phases::version_path(&ClusterState::new(desired, &Observed::of(facts.clone())));
     let path = path.unwrap_or_else(|_| vec![desired.version.clone()]);
@@ -213,17 +219,7 @@ async fn check_releases_available(
         let configured = desired.archives.expected(&release);
         let Err(error) = context.downloads.offers(&release, configured.as_ref()).await else {
             if configured.is_none() && context.downloads.trusts_mirror_checksums() {
-                let file = release.file_name();
-                let error = Diagnostic::error(
-                    format!("Only the mirror's checksum verifies {file}"),
-                    "This provider version does not know the SHA-256 of the archive, and anyone \
-                     who can replace it on the mirror can replace its checksum too.",
-                )
-                .with_hint(format!(
-                    "Write a line with the SHA-256 that the project publishes and {file} to a \
-                     file, and set download {{ sha256sums = … }} or ETCD_DOWNLOAD_SHA256SUMS to it."
-                ));
-                diagnostics.push(error.at(Config::VERSION));
+                diagnostics.push(refuse_mirror_checksum(&release).at(Config::VERSION));
             }
             continue;
         };

@@ -40,7 +40,10 @@ pub(super) fn set_derived(state: &mut Config, desired: &Desired) {
     let nodes = desired.nodes.iter();
     let first = desired.nodes.keys().next();
     let endpoints = nodes.clone().map(|(_, node)| desired.client_url(node));
-    state.version = desired.version.to_string().into();
+    // An open version stays unknown until the apply.
+    if !state.version.is_unknown() {
+        state.version = desired.version.to_string().into();
+    }
     state.members = nodes.map(|(key, node)| (key.as_str(), member(desired, key, node))).collect();
     state.endpoints = endpoints.collect();
     state.endpoints_joined = state.endpoints.to_vec().join(",").into();

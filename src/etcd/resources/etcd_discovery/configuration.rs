@@ -192,7 +192,7 @@ mod tests {
         };
         let mut cluster = etcd_cluster::Config {
             common: common("3-a", &["10.0.1.10", "10.0.1.11"]),
-            version: "3.5.35".into(),
+            version: "3.5.37".into(),
             issuer: issuer("10.0.1.10"),
             ..etcd_cluster::Config::default()
         };
@@ -222,7 +222,7 @@ import {
 
 resource "etcd_cluster" "_3-a" {
   name          = "3-a"
-  version       = "3.5.35"
+  version       = "3.5.37"
   issuer        = etcd_step_ca.main.issuer
   extra_options = { "log-level" = "$${x}" }
 

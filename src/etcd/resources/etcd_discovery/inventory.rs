@@ -6,14 +6,13 @@ use formats::terminal::printable;
 use futures::future::join_all;
 use host::{
     SshTarget,
-    proto::{EtcdQuery, FileQuery, ObserveRequest, ObserveResponse},
+    proto::{EtcdQuery, ObserveRequest, ObserveResponse},
 };
 use planner::{
     config::node::NodeConfig,
     etcd_cluster::state::Manifest,
     etcd_discovery::{UnmanagedMember, clusters, undiscovered_hosts},
     etcd_status::Problem,
-    host::debian_package::{PURGE_SCRIPT, SAFE_DATA_DIR},
     observation::facts::{EtcdFact, HostFacts},
 };
 
@@ -215,8 +214,7 @@ async fn observe_disks(
         _ => return None,
     };
     let request = ObserveRequest {
-        files: vec![FileQuery { path: PURGE_SCRIPT.to_owned(), content: false }],
-        space: [data, SAFE_DATA_DIR].map(str::to_owned).into(),
+        space: [data, formats::etcd::member::HOME].map(str::to_owned).into(),
         ..ObserveRequest::default()
     };
     Some(facts::from_response(access.observe(target, request).await.ok()?, ""))

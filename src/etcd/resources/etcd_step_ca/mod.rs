@@ -1,6 +1,5 @@
 //! The `etcd_step_ca` resource: a certificate authority with optional standby nodes.
 
-mod archives;
 mod config;
 mod consumers;
 mod observe;
@@ -8,7 +7,7 @@ mod origin;
 mod restore;
 mod work;
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
 use host::proto::ObserveRequest;
@@ -16,12 +15,18 @@ use model::{Attr, Diagnostic, Diagnostics};
 use planner::{
     backup::RestoreConfig,
     etcd_step_ca::{Config, Desired, refuse_former_host},
-    lifecycle::{check::CheckStage, on_hosts::View},
+    lifecycle::{
+        check::CheckStage,
+        on_hosts::{OnHostsExt as _, View},
+    },
     name::NodeKey,
     observation::observed::Observed,
-    release::checksums::Archives,
+    release::{
+        checksums::Archives,
+        tools::{STEP, STEP_CA},
+    },
 };
-use runtime::executor::Limits;
+use runtime::{diagnostics::HostError, executor::Limits};
 use tf_plugin::provider::Change;
 
 use crate::{
@@ -33,6 +38,7 @@ use crate::{
         remove_from_hosts, resume_or_abandon,
     },
     pki::authorities,
+    remote::{archives::Supply, facts::Facts, hosts::observe_hosts},
 };
 
 pub(crate) struct EtcdStepCa;
@@ -138,6 +144,22 @@ impl ResourceType for EtcdStepCa {
         }
     }
 
+    fn observe(
+        target: &Target<Desired>,
+        stage: CheckStage,
+        limit: Duration,
+    ) -> BoxFuture<'_, (Facts, Vec<HostError>)> {
+        Box::pin(async move {
+            let Target { hosts, desired, .. } = target;
+            let owner = desired.owner();
+            let request = |key: &NodeKey| Self::request(desired, key, stage);
+            let (mut facts, failures) = observe_hosts(hosts, &owner, limit, request).await;
+            let supply = Supply::new(hosts, &desired.archives);
+            supply.add_tools(&[STEP_CA, STEP], &owner, &mut facts).await;
+            (facts, failures)
+        })
+    }
+
     fn request(desired: &Desired, key: &NodeKey, stage: CheckStage) -> ObserveRequest {
         let mut request = observe::request(desired);
         if *key == desired.active
@@ -166,7 +188,11 @@ impl ResourceType for EtcdStepCa {
                 CheckStage::PlanCreation => view.observed.hosts.clone(),
                 _ => check_joining::<Self>(target, view, diagnostics).await,
             };
-            archives::check(target, &new_hosts, diagnostics).await;
+            let accepts_earlier =
+                stage != CheckStage::PlanCreation || target.desired.restore.is_some();
+            Supply::new(&target.hosts, &target.desired.archives)
+                .require_tools(&[STEP_CA, STEP], &new_hosts, accepts_earlier, diagnostics)
+                .await;
             let mut with_new_hosts = view.clone();
             with_new_hosts.observed.hosts.extend(new_hosts);
             refuse_former_host(&with_new_hosts, diagnostics);

@@ -15,7 +15,10 @@ pub(super) fn request(desired: &Desired) -> ObserveRequest {
     let directory = planner_ca::directory(desired.instance.as_ref());
     let units = std::iter::once(planner_ca::unit(desired.instance.as_ref()));
     ObserveRequest {
-        files: file_queries(planner_ca::layout(desired, planner_ca::LINK).queries()),
+        files: file_queries(
+            planner_ca::layout(desired, planner_ca::LINK, &planner_ca::Versions::default())
+                .queries(),
+        ),
         certificates: vec![CertificateQuery {
             path: root_path(&desired.name),
             ..CertificateQuery::default()

@@ -18,7 +18,7 @@ use planner::{
     lifecycle::on_hosts::OnHostsExt as _,
     name::NodeKey,
     observation::facts::Fact,
-    release::{binaries::step_binary, version},
+    release::tools::{STEP, STEP_CA},
 };
 use runtime::{
     diagnostics::HostError,
@@ -31,6 +31,7 @@ use crate::{
     download::Project,
     etcd_step_ca::EtcdStepCa,
     on_hosts::{self, Job, OBSERVE_TIMEOUT, RunResult},
+    remote::archives::Supply,
     remote::{
         binaries,
         facts::{self, Facts},
@@ -94,6 +95,8 @@ impl CaWork<'_> {
             let fact = Fact::Known(facts::from_response(response, &self.desired.owner()));
             facts.insert(key.clone(), fact);
         }
+        let supply = Supply::new(self.hosts, &self.desired.archives);
+        supply.add_tools(&[STEP_CA, STEP], &self.desired.owner(), &mut facts).await;
         for key in &self.unreachable {
             facts.insert(
                 key.clone(),
@@ -160,15 +163,21 @@ impl CaWork<'_> {
         Ok(ensured(retired.await?.outcome()))
     }
 
+    fn versions(&self, key: &NodeKey) -> planner_ca::Versions {
+        planner_ca::Versions::on(self.desired, &lock_ignoring_poison(&self.last_observed), key)
+    }
+
     async fn install(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let machine = lock_ignoring_poison(&self.last_observed)
             .host(key)
             .map_or_default(|host| host.architecture.clone());
+        let versions = self.versions(key);
         let installation = binaries::Installation {
             owner: &self.desired.owner(),
             id: &self.desired.id,
             project: Project::StepCa,
-            version: &version::STEP_CA,
+            version: &versions.step_ca,
+            step_version: &versions.step,
             unit_link: self.link(key),
             machine: &machine,
             address: self.desired.nodes.get(key).map(|node| node.address),
@@ -236,7 +245,7 @@ impl CaWork<'_> {
             min_lifetime: min,
             default_lifetime: default,
             max_lifetime: max,
-            step_path: step_binary(),
+            step_path: STEP.binary(&self.versions(key).step),
             is_copy,
             root_fingerprint: desired.root_fingerprint.clone().unwrap_or_default(),
             renews_intermediate: matches!(step, Step::RenewIntermediate { .. }),
@@ -250,7 +259,7 @@ impl CaWork<'_> {
     }
 
     fn items(&self, key: &NodeKey, part: Part) -> Vec<Item> {
-        planner_ca::layout(self.desired, self.link(key)).items(&[part])
+        planner_ca::layout(self.desired, self.link(key), &self.versions(key)).items(&[part])
     }
 
     async fn write(&self, key: &NodeKey) -> Result<Ensure, HostError> {

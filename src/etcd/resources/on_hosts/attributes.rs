@@ -30,6 +30,17 @@ pub(crate) trait Hosted: Model + AsRef<Common> + AsMut<Common> {
     /// Plans the defaults of omitted attributes.
     fn complete(_change: &Change<Self>, _planned: &mut Self, _archives: &Archives) {}
 
+    /// Whether this configuration leaves the version to the provider.
+    fn has_default_version(&self) -> bool {
+        false
+    }
+
+    /// The planned values with placeholders for the defaults that [`super::ResourceType::choose`]
+    /// takes from what exists already. `None` if the creation has no such default.
+    fn with_open_defaults(_config: &Self, _planned: &Self) -> Option<Self> {
+        None
+    }
+
     /// Validation beyond what [`super::ResourceType::read`] checks.
     fn check(_values: &Self, _archives: &Archives) -> Diagnostics {
         Diagnostics::new()

@@ -1,9 +1,12 @@
 //! Applies the creation that a plan has announced: a new one, or the update that completes an
 //! unfinished one (see [`super::unfinished`]).
 
+use std::sync::Arc;
+
 use model::Diagnostics;
 use planner::{
     lifecycle::{
+        check::CheckStage,
         on_hosts::{OnHosts as _, OnHostsExt as _},
         resumption::failure_hint,
     },
@@ -13,10 +16,13 @@ use runtime::setup::ready;
 use tf_plugin::provider::{Change, Outcome, Plan};
 
 use super::{
-    ResourceType, Target, attributes::Hosted as _, create, reservation, unfinished::Unfinished,
-    update,
+    ResourceType, Target, attributes::Hosted, create, open_defaults, reservation,
+    unfinished::Unfinished, update,
 };
-use crate::{context::Setup, remote::session};
+use crate::{
+    context::{Context, Setup},
+    remote::session,
+};
 
 pub(super) async fn create<K: ResourceType>(
     setup: &Setup,
@@ -24,6 +30,7 @@ pub(super) async fn create<K: ResourceType>(
 ) -> Outcome<K::Config> {
     let result = async {
         let context = ready(setup)?;
+        let change = &Box::pin(with_chosen_defaults::<K>(&context, change)).await?;
         let target = Target::read::<K>(&context, &change.planned)?;
         let view = create::observe_creation::<K>(&target, change).await?;
         let hosts = &view.observed.hosts;
@@ -35,6 +42,20 @@ pub(super) async fn create<K: ResourceType>(
     };
     // A failed creation stores nothing, so nothing is tainted.
     Box::pin(result).await.unwrap_or_else(Outcome::absent)
+}
+
+async fn with_chosen_defaults<K: ResourceType>(
+    context: &Arc<Context>,
+    change: &Change<K::Config>,
+) -> Result<Change<K::Config>, Diagnostics> {
+    let Some(mut planned) = K::Config::with_open_defaults(&change.config, &change.planned) else {
+        return Ok(change.clone());
+    };
+    let target = Target::read::<K>(context, &planned)?;
+    let facts = create::observe_creation::<K>(&target, change).await?.observed.hosts;
+    open_defaults::choose::<K>(&target, CheckStage::Creation, facts, &change.config, &mut planned)
+        .await;
+    Ok(Change { planned, ..change.clone() })
 }
 
 impl<K: ResourceType> Unfinished<K> {

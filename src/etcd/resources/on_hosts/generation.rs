@@ -119,6 +119,7 @@ pub(super) async fn record<K: ResourceType>(
         number,
         digests: planned::<K>(change),
         by: hosts.context().origin.clone(),
+        has_default_version: change.config.has_default_version(),
     };
     let file = public_record(Generation::path(&owner), &generation);
     let record = |key| {

@@ -15,6 +15,7 @@ mod joining;
 mod leaving;
 mod machines;
 pub(crate) mod observe;
+mod open_defaults;
 mod plan;
 mod read;
 pub(crate) mod read_only;
@@ -145,6 +146,12 @@ pub(crate) trait ResourceType: Sized + Send + Sync + 'static {
             let owner = desired.owner();
             observe_hosts(&target.hosts, &owner, limit, request).await
         })
+    }
+
+    /// Sets the defaults that [`Hosted::with_open_defaults`] has left open. Returns `false` if the
+    /// observations do not determine them, and they have fallback values.
+    fn choose(_view: &View<Self::Desired>, _planned: &mut Self::Config) -> bool {
+        true
     }
 
     /// Adds to the facts of hosts that a refresh could not observe with the previous settings.

@@ -27,7 +27,7 @@ use super::{
     attributes::Hosted,
     generation, identity, machines,
     observe::{probe, refuse_wrong_keys, reported_unreachable},
-    reservation, resume,
+    open_defaults, reservation, resume,
     settings::with_settings,
     unfinished::Unfinished,
 };
@@ -129,12 +129,35 @@ impl<'a, K: ResourceType> PlanRequest<'a, K> {
         }
         let Some(mut creation) = self.read.desired.clone().map(Creation::of) else { return };
         self.planned.common_mut().generation = i64::from(Generation::FIRST).into();
+        if let Some(chosen) = Box::pin(self.with_chosen_defaults(&creation.view.desired)).await {
+            creation.view.desired = chosen;
+        }
         if let Some(resumed) = self.observe_creation(&mut creation.view).await {
             (self.planned, self.diagnostics) = resumed;
             return;
         }
         let assessment = creation.assess(take(&mut self.diagnostics));
         self.use_assessment(assessment);
+    }
+
+    /// The configuration with the open defaults that the apply is expected to choose.
+    async fn with_chosen_defaults(&mut self, desired: &K::Desired) -> Option<K::Desired> {
+        let config = &self.change.config;
+        let mut values = K::Config::with_open_defaults(config, &self.planned)?;
+        let context = ready(self.setup).ok()?;
+        let issuer = self.read.issuer.as_ref();
+        let target = Target::new(&context, &self.read.nodes, issuer, desired.clone()).ok()?;
+        let target = target.with_brief_attempts();
+        let stage = CheckStage::PlanCreation;
+        let request = |key: &_| K::request(desired, key, stage);
+        let facts = probe(&target.hosts, &desired.owner(), request, &mut Diagnostics::new()).await;
+        if !open_defaults::choose::<K>(&target, stage, facts, config, &mut values).await {
+            return None;
+        }
+        let mut found = Diagnostics::new();
+        let chosen = K::read(&values, &known_archives(self.setup), &mut found).desired;
+        self.diagnostics.extend(found.of_configuration().errors());
+        chosen
     }
 
     /// Plans an update and the generation that it records. Returns what its apply needs.

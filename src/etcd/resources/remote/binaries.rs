@@ -12,7 +12,6 @@ use planner::{
     release::{
         binaries::STEP_LINK,
         checksums::{Archives, ExpectedChecksum},
-        version,
     },
 };
 use runtime::{
@@ -50,6 +49,8 @@ pub(crate) struct Installation<'a> {
     pub(crate) id: &'a str,
     pub(crate) project: Project,
     pub(crate) version: &'a semver::Version,
+    /// The version of the `step` CLI that comes with it.
+    pub(crate) step_version: &'a semver::Version,
     /// The symlink through which units start the server.
     pub(crate) unit_link: &'a str,
     /// The output of `uname -m` on the host.
@@ -92,7 +93,11 @@ pub(crate) async fn install(
 ) -> Result<Installed, HostError> {
     // The step CLI is installed only if the main archive is available.
     let main = Route::prepare(hosts, key, installation).await?;
-    let step = Installation { project: Project::Step, version: &version::STEP, ..*installation };
+    let step = Installation {
+        project: Project::Step,
+        version: installation.step_version,
+        ..*installation
+    };
     let step = Box::pin(Route::prepare(hosts, key, &step));
     let (of_main, of_step) = if main.downloads().delivery().relays() {
         let step = step.await?;

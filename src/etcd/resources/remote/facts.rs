@@ -51,6 +51,7 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
     let deleted = absent.filter(|file| !file.owner.is_empty()).map(|file| file.path.clone());
     let entry = response.owners.into_iter().find(|fact| fact.owner == owner);
     let users = || response.users.iter().filter(|user| user.present);
+    let space: BTreeMap<_, _> = response.space.into_iter().map(space).collect();
     let mut facts = HostFacts {
         read_only_login: LoginFiles::default(),
         architecture: host.architecture,
@@ -112,7 +113,9 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
         } else {
             String::new()
         },
-        space: Transient::Observed(response.space.into_iter().map(space).collect()),
+        mounts: space.iter().filter_map(|(path, one)| Some((path.clone(), one.mount()?))).collect(),
+        space: Transient::Observed(space),
+        archives: BTreeMap::new(),
         ca_connection: Transient::from_option(
             response
                 .issuers

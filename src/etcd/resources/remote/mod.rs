@@ -1,5 +1,6 @@
 //! Work on hosts through the helper: connections, locks, facts and binaries.
 
+pub(crate) mod archives;
 pub(crate) mod binaries;
 pub(crate) mod connections;
 pub(crate) mod copies;

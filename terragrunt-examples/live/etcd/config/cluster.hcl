@@ -1,6 +1,6 @@
 # Configuration data of Patroni and in-house services.
 locals {
-  etcd_version  = "3.7.3"
+  etcd_version  = "3.7.5"
   client_port   = 2579
   peer_port     = 2580
   extra_options = { max-request-bytes = "3145728" }

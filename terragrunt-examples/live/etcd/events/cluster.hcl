@@ -1,6 +1,6 @@
 # Kubernetes events: high volume, low value.
 locals {
-  etcd_version              = "3.6.16"
+  etcd_version              = "3.6.18"
   client_port               = 2479
   peer_port                 = 2480
   quota_backend_bytes       = 4294967296

@@ -1,6 +1,6 @@
 # Storage for the Kubernetes API servers. See the apiserver_flags output.
 locals {
-  etcd_version = "3.7.3"
+  etcd_version = "3.7.5"
   client_port  = 2379
   peer_port    = 2380
 

@@ -25,7 +25,7 @@ locals {
 
   shared = merge(
     {
-      nodes       = {}, backup = null, ca_backup = null, backup_directory = "/var/lib/etcd/backups"
+      nodes       = {}, backup = null, ca_backup = null, backup_directory = null
       restore_kms = null, restore_lost = false, secrets_version = 1
     },
     local.given.shared,

@@ -43,6 +43,10 @@ locals {
     ]
     cluster = [
       [can(local.shared.name), "common/etcd.hcl sets name, but clusters cannot share one. Rename that local."],
+      [
+        local.has_backup && !can(local.blocks.s3) && !can(local.blocks.directory),
+        "Backups without a bucket need backup_directory in common/etcd.hcl, such as \"/var/backups/etcd\". Move any backups in /var/lib/etcd/backups there.",
+      ],
       [local.ca_unit != "ca" && can(local.merged.issuer), "etcd/${local.unit} has both ca_unit and issuer. Remove one of them."],
       [
         can(var.settings.cas) && !can(local.merged.issuer) && !can(local.cas[local.ca_unit]),

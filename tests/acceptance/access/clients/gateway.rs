@@ -154,7 +154,7 @@ resource "etcd_step_ca" "next" {
         }
         site.member(1).etcdctl(&["auth", "enable"])?;
 
-        for version in ["3.5.35", "3.6.16", "3.7.3"] {
+        for version in ["3.5.37", "3.6.18", "3.7.5"] {
             let lines = format!("version = \"{version}\"");
             site.write("main.tf", &(single(&site, "main", &lines) + &certificates))?;
             site.apply()?.expect_ok();

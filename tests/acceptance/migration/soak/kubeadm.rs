@@ -16,7 +16,7 @@ use crate::{
     migration::scene::{MOVED, NEW_PORT, Scene, path},
 };
 
-const VERSION: &str = "3.6.16";
+const VERSION: &str = "3.6.18";
 
 /// The ports of the API servers, which share the first host.
 const API_PORTS: [u16; 2] = [6443, 6444];

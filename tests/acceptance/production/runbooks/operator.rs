@@ -81,7 +81,7 @@ impl Operator {
         let bucket = &self.production.bucket;
         let mut text = page::section(guide, heading)?
             .replace("10.0.1.21", "10.0.1.10")
-            .replace("/var/lib/etcd/", "/srv/etcd/")
+            .replace("/var/lib/etcd-members/", "/srv/etcd/")
             .replace("acme-etcd", bucket.name())
             .replace("region = \"eu-central-1\"", &format!("endpoint = \"{}\"", bucket.endpoint()));
         let addresses = ["10.0.1.10", "10.0.1.11", "10.0.1.12", "10.0.9.10"];

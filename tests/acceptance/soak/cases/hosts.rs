@@ -19,8 +19,8 @@ fn hosts_with_leftover_state() -> Outcome {
 }
 
 fn a_hardening_script_took_the_data_directory(scene: &Scene) -> Outcome {
-    scene.on(1, "useradd -r -g etcd etcd; chown -R etcd:etcd /var/lib/etcd")?;
-    scene.on(1, "chmod 700 /var/lib/etcd; systemctl restart --no-block $unit")?;
+    scene.on(1, "useradd -r -g etcd etcd; chown -R etcd:etcd /var/lib/etcd-members")?;
+    scene.on(1, "chmod 700 /var/lib/etcd-members; systemctl restart --no-block $unit")?;
     scene.converges("")?;
     scene.site.destroy()?.expect_ok();
     scene.on(1, "id -gn etcd | grep etcd")?;
@@ -45,7 +45,7 @@ fn an_etcd_that_was_started_by_hand_has_the_ports(scene: &Scene) -> Outcome {
     scene.on(1, "systemctl stop $unit")?;
     scene.on(
         1,
-        "systemd-run -u stray -p Type=notify env -u ETCD_CONFIG_FILE /opt/bin/etcd-3.5.35",
+        "systemd-run -u stray -p Type=notify env -u ETCD_CONFIG_FILE /opt/bin/etcd-3.5.37",
     )?;
     scene.refuses("", &["stray.service listens on 127.0.0.1:2379"])?;
     scene.on(1, "systemctl stop stray")?;
@@ -53,9 +53,9 @@ fn an_etcd_that_was_started_by_hand_has_the_ports(scene: &Scene) -> Outcome {
 }
 
 fn the_data_was_moved_and_a_link_left_in_its_place(scene: &Scene) -> Outcome {
-    scene.on(1, "systemctl stop $unit; mv /var/lib/etcd /mnt; ln -s /mnt/etcd /var/lib")?;
+    scene.on(1, "systemctl stop $unit; mv /var/lib/etcd-members /mnt; ln -s /mnt/etcd /var/lib")?;
     scene.on(1, "systemctl start $unit")?;
-    scene.refuses("", &["/var/lib/etcd is a symbolic link", "bind mount"])?;
+    scene.refuses("", &["/var/lib/etcd-members is a symbolic link", "bind mount"])?;
     scene.on(1, "cd /var/lib; rm etcd; mkdir etcd; mount --bind /mnt/etcd etcd")?;
     scene.converges("snapshot_count = 20000")
 }

@@ -51,6 +51,6 @@ fn the_disk_has_no_room_to_defragment(scene: &Scene) -> Outcome {
     scene.apply(quota)?.expect_ok();
     scene.on(1, "own_disk; while megabyte; do :; done; compact; fill_disk")?;
     scene.refuses(quota, &["defragment", "no space left on device"])?;
-    scene.on(1, "etcdctl get color | grep green; rm /var/lib/etcd/filler")?;
+    scene.on(1, "etcdctl get color | grep green; rm /var/lib/etcd-members/filler")?;
     scene.converges(quota)
 }

@@ -57,22 +57,22 @@ fn the_snapshot_has_the_alarm_of_a_former_member(scene: &Scene) -> Outcome {
 }
 
 fn a_downgrade_was_enabled_by_hand_and_left(scene: &Scene) -> Outcome {
-    scene.apply("version = \"3.6.16\"")?.expect_ok();
-    scene.on(1, "/opt/etcd/3.6.16/etcdctl downgrade enable 3.5")?;
-    scene.converges("version = \"3.7.3\"")
+    scene.apply("version = \"3.6.18\"")?.expect_ok();
+    scene.on(1, "/opt/etcd/3.6.18/etcdctl downgrade enable 3.5")?;
+    scene.converges("version = \"3.7.5\"")
 }
 
 fn an_upgrade_is_undone_with_the_snapshot_from_before(scene: &Scene) -> Outcome {
-    scene.apply("version = \"3.7.3\"")?.expect_ok();
-    scene.on(1, "cp /var/lib/etcd/demo-before-etcd-3.6.16.db /root/before.db")?;
+    scene.apply("version = \"3.7.5\"")?.expect_ok();
+    scene.on(1, "cp /var/lib/etcd-members/demo-before-etcd-3.6.18.db /root/before.db")?;
     scene.on(1, "etcdctl put color red")?;
-    scene.converges(&(scene.restore("before.db")? + "version = \"3.5.35\""))
+    scene.converges(&(scene.restore("before.db")? + "version = \"3.5.37\""))
 }
 
 fn the_snapshot_is_of_a_newer_etcd(scene: &Scene) -> Outcome {
-    scene.apply("version = \"3.7.3\"")?.expect_ok();
+    scene.apply("version = \"3.7.5\"")?.expect_ok();
     scene.on(1, "etcdctl snapshot save /root/newer.db")?;
-    scene.apply("version = \"3.6.16\"")?.expect_ok();
+    scene.apply("version = \"3.6.18\"")?.expect_ok();
     scene.refuses(&scene.restore("newer.db")?, &["3.7"])?;
     scene.serves(1)
 }

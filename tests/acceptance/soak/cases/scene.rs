@@ -8,17 +8,17 @@ use tests::{Outcome, Run, Site, cluster::until};
 /// The prelude of a case's scripts. `$0` is the node key, `$1` the address.
 const PRELUDE: &str = r#"
 unit=etcd-demo-$0 address=$1
-data=/var/lib/etcd/$unit conf=/etc/etcd/$unit-conf.yaml tls=/etc/etcd/ssl/$unit
+data=/var/lib/etcd-members/$unit conf=/etc/etcd/$unit-conf.yaml tls=/etc/etcd/ssl/$unit
 export PATH=$PATH:/opt/bin ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_COMMAND_TIMEOUT=20s ETCDCTL_DIAL_TIMEOUT=20s
 export ETCDCTL_CACERT=/etc/etcd/ssl/main-root_ca.crt ETCDCTL_CERT=$tls-client.crt ETCDCTL_KEY=$tls-client.key
 member() { etcdctl member list | grep "$1" | cut -d, -f1; }
 megabyte() { head -c 1000000 /dev/urandom | etcdctl put large; }
 compact() { etcdctl compact --physical $(etcdctl endpoint status -w json | grep -o '"revision":[0-9]*' | cut -d: -f2); }
 own_disk() {
-  systemctl stop $unit; mv $data /root/moved; mount -t tmpfs -o size=200M,mode=711 disk /var/lib/etcd
+  systemctl stop $unit; mv $data /root/moved; mount -t tmpfs -o size=200M,mode=711 disk /var/lib/etcd-members
   mv /root/moved $data; systemctl start $unit
 }
-fill_disk() { cat /dev/zero > /var/lib/etcd/filler || true; }
+fill_disk() { cat /dev/zero > /var/lib/etcd-members/filler || true; }
 "#;
 
 /// Enables etcd's authentication, with no user for the provider.

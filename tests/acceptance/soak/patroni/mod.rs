@@ -111,7 +111,7 @@ fn patroni_keeps_its_leader_through_a_renewal_a_restart_and_an_upgrade() -> Outc
         site.apply()?.expect_ok();
         Ok(())
     };
-    apply(1, 1, "3.5.35")?;
+    apply(1, 1, "3.5.37")?;
 
     start(&site)?;
     let elected = leadership(&site, primary)?;
@@ -120,7 +120,7 @@ fn patroni_keeps_its_leader_through_a_renewal_a_restart_and_an_upgrade() -> Outc
     let first = issued()?;
     // The restart makes Patroni connect with its renewed certificate.
     for (change, restart, version) in
-        [("renewal", 1, "3.5.35"), ("restart", 2, "3.5.35"), ("upgrade", 2, "3.6.16")]
+        [("renewal", 1, "3.5.37"), ("restart", 2, "3.5.37"), ("upgrade", 2, "3.6.18")]
     {
         apply(2, restart, version)?;
         expect_progress(&site, primary, replica, change)?;
@@ -129,7 +129,7 @@ fn patroni_keeps_its_leader_through_a_renewal_a_restart_and_an_upgrade() -> Outc
     }
     assert_ne!(issued()?, first);
     let statuses = site.member(1).etcdctl(&["endpoint", "status"])?;
-    assert!(statuses.contains("3.6.16"), "{statuses}");
+    assert!(statuses.contains("3.6.18"), "{statuses}");
     site.expect_no_change()?;
     site.down()
 }
@@ -145,7 +145,7 @@ fn postgresql_keeps_running_while_rbac_is_enabled_by_the_guide() -> Outcome {
         site.apply()?.expect_ok();
         Ok(())
     };
-    site.write("main.tf", &site.with("version = \"3.7.3\"\nhttp_gateway = true")?)?;
+    site.write("main.tf", &site.with("version = \"3.7.5\"\nhttp_gateway = true")?)?;
     resources("## Issue certificates")?;
     start_on(&site, databases, "")?;
     let (elected, started) = leadership(&site, primary)?;
@@ -177,11 +177,11 @@ fn postgresql_keeps_running_while_rbac_is_enabled_by_the_guide() -> Outcome {
 
 #[test]
 fn patroni_with_rbac_keeps_its_leader_from_3_5_to_3_7() -> Outcome {
-    let site = with_rbac("patroni-upgrade", "3.5.35")?;
+    let site = with_rbac("patroni-upgrade", "3.5.37")?;
     let primary = &site.hosts()[3];
     let elected = leadership(&site, primary)?;
     let main = fs::read_to_string(site.directory().join("main.tf"))?;
-    site.write("main.tf", &main.replace("3.5.35", "3.7.3"))?;
+    site.write("main.tf", &main.replace("3.5.37", "3.7.5"))?;
     let steps = demo_code(GUIDE, "## Avoid demotions", "shell")?;
     let [pause, resume] = &steps[..] else { return Err("two commands".into()) };
     primary.root_text(&["sh", "-ec", pause])?;
@@ -189,14 +189,14 @@ fn patroni_with_rbac_keeps_its_leader_from_3_5_to_3_7() -> Outcome {
     primary.root_text(&["sh", "-ec", resume])?;
     expect_progress(&site, primary, &site.hosts()[4], "upgraded")?;
     assert_eq!(leadership(&site, primary)?, elected, "{}", journal(primary));
-    assert!(site.member(1).etcdctl(&["endpoint", "status"])?.contains("3.7.3"));
+    assert!(site.member(1).etcdctl(&["endpoint", "status"])?.contains("3.7.5"));
     site.expect_no_change()?;
     site.down()
 }
 
 #[test]
 fn patroni_keeps_its_leader_while_another_clients_access_is_withdrawn() -> Outcome {
-    let site = with_rbac("patroni-withdrawal", "3.7.3")?;
+    let site = with_rbac("patroni-withdrawal", "3.7.5")?;
     let (primary, replica) = (&site.hosts()[3], &site.hosts()[4]);
     let elected = leadership(&site, primary)?;
     let resources = fs::read_to_string(site.directory().join("patroni.tf"))?;
@@ -275,7 +275,7 @@ fn with_rbac(name: &str, version: &str) -> Result<Site, Box<dyn Error>> {
 #[test]
 fn patroni_keeps_its_leader_while_all_hosts_drain_and_reboot_at_once() -> Outcome {
     // From 3.6 on, Debian's Patroni has to be paused.
-    let site = with_rbac("patch-day", "3.5.35")?;
+    let site = with_rbac("patch-day", "3.5.37")?;
     site.write("events.tf", EVENTS)?;
     site.apply()?.expect_ok();
     let passwords = "client_admission = \"password\"\n  admin_user";

@@ -177,7 +177,7 @@ fn in_synchronous_mode_the_demoted_primary_returns_by_the_guide() -> Outcome {
 
 #[test]
 fn with_rbac_the_primary_logs_in_again_by_the_guide() -> Outcome {
-    let scene = Scene::new(with_rbac("rbac-restore", "3.7.3")?, "-s failsafe_mode=true")?;
+    let scene = Scene::new(with_rbac("rbac-restore", "3.7.5")?, "-s failsafe_mode=true")?;
     scene.site.plan()?.expect_output("Clients with the password of patroni must log in again");
     scene.stop_etcd()?;
     scene.await_failsafe()?;

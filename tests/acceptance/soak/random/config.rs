@@ -10,7 +10,7 @@ use super::rbac::Rbac;
 
 /// Node keys; there are as many hosts.
 pub(super) const KEYS: [&str; 4] = ["1", "2", "3", "4"];
-pub(super) const VERSIONS: [&str; 3] = ["3.5.35", "3.6.16", "3.7.3"];
+pub(super) const VERSIONS: [&str; 3] = ["3.5.37", "3.6.18", "3.7.5"];
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Cluster {
@@ -78,7 +78,8 @@ const EDITS: [(&str, Edit); 10] = [
     }),
     ("other disks", |cluster, _, random| {
         if cluster.nodes.len() >= 3 {
-            cluster.data_dir = random.pick(&["/var/lib/etcd", "/var/disk-a", "/var/disk-b"]);
+            cluster.data_dir =
+                random.pick(&["/var/lib/etcd-members", "/var/disk-a", "/var/disk-b"]);
         }
     }),
     ("renew", |cluster, _, _| cluster.renewals += 1),
@@ -102,7 +103,7 @@ impl Cluster {
             version,
             // Low, so that new members also receive raft snapshots.
             snapshot_count: 1000,
-            data_dir: "/var/lib/etcd",
+            data_dir: "/var/lib/etcd-members",
             renewals: 0,
             snapshots: 0,
         }

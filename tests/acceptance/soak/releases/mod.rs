@@ -3,6 +3,7 @@
 //! that it wrote.
 
 mod admission;
+mod defaults;
 mod incidents;
 mod options;
 mod recoveries;
@@ -26,11 +27,13 @@ const ALL_HOSTS: [usize; 4] = [1, 2, 3, 4];
 /// The data-safety repair of 0.2.2. The changelog lists every repair that a plan may show.
 const TMPFILES: &str = "install the tmpfiles.d rule on ";
 
-/// The repair that every release before 0.6.0 needs.
+/// The repair that every earlier release needs.
 const TIMER_HELPER: &str = "update etcd-node for the timers on ";
 
-/// The steps that install the compaction timer and revocation, which every release needs.
-const UPGRADE: [&str; 12] = [
+/// The steps that install the current binaries, jobs, the compaction timer and revocation.
+const UPGRADE: [&str; 14] = [
+    "install ",
+    "write the ",
     "prepare the host of ",
     "write configuration and units on ",
     "enable the unit and timers on ",
@@ -97,13 +100,6 @@ struct Case {
     repairs: &'static [&'static str],
 }
 
-impl Case {
-    /// Whether its helper has every safety repair, so that no plan updates it.
-    fn has_safe_helper(&self) -> bool {
-        matches!(self.name, "0.6.0" | "0.7.0")
-    }
-}
-
 #[test]
 fn upgrades_from_v0() -> Outcome {
     check_upgrade(&Case { name: "v0", hosts: HOSTS, has_backups: false, repairs: &PRE_RELEASE })
@@ -152,6 +148,11 @@ fn upgrades_from_0_6_0() -> Outcome {
 #[test]
 fn upgrades_from_0_7_0() -> Outcome {
     check_upgrade(&with_backups("0.7.0", &[]))
+}
+
+#[test]
+fn upgrades_from_0_8_0() -> Outcome {
+    check_upgrade(&with_backups("0.8.0", &[]))
 }
 
 fn with_backups(name: &'static str, repairs: &'static [&'static str]) -> Case {
@@ -216,6 +217,7 @@ struct Scene<'a> {
 
 impl<'a> Scene<'a> {
     fn new(site: &'a Site) -> Result<Self, Box<dyn Error>> {
+        lab::peers::archive::ensure_all(&Home::open()?)?;
         let user = Newcomer::new(site)?;
         let network = site.lab.network().ok_or("a network")?;
         Ok(Self {
@@ -323,9 +325,8 @@ impl<'a> Scene<'a> {
         self.upgrade_modules()?;
         let upgraded = self.follow(&code(GUIDE, "## Install the release", "shell")?[0])?;
         upgraded.expect_output(concat!("etcd v", env!("CARGO_PKG_VERSION")));
-        let helper: &[&str] = if case.has_safe_helper() { &[] } else { &[TIMER_HELPER] };
-        for step in helper {
-            upgraded.expect_output(step.trim_end());
+        if case.name != env!("CARGO_PKG_VERSION") {
+            upgraded.expect_output(TIMER_HELPER.trim_end());
         }
         // The upgrade may add lines and units, but rewrites none.
         let files = || -> Result<BTreeSet<String>, Box<dyn Error>> {

@@ -38,7 +38,7 @@ data "terraform_remote_state" "first" {
 
 resource "etcd_cluster" "events" {
   name        = "events"
-  version     = "3.6.16"
+  version     = "3.7.3"
   issuer      = data.terraform_remote_state.first.outputs.issuer
   nodes       = { "1" = { host = "10.0.1.12" } }
   client_port = 2479
@@ -46,9 +46,6 @@ resource "etcd_cluster" "events" {
 }
 "#;
 const ISSUER: &str = "output \"issuer\" { value = etcd_step_ca.main.issuer }\n";
-
-const APPLY_AND_SHOW: &str =
-    "tofu apply > applied.log && tofu plan -detailed-exitcode && tofu show";
 
 const FILES: &str = "/etc/etcd-client/ssl/etcd-demo";
 
@@ -104,19 +101,16 @@ fn an_installation_of_0_7_0_gets_revocation_without_rejecting_a_client() -> Outc
     expect_progress(&site, primary, replica, "upgraded")?;
     assert_eq!(leadership(&site, primary)?, elected);
 
-    // The second state still renews as it did.
-    scene.follow("cd second && tofu apply && tofu plan -detailed-exitcode")?;
-    scene.follow(APPLY_AND_SHOW)?.expect_output("cluster events");
-    shell(&site.hosts()[2], RENEW)?;
+    // The timers of the second state cannot renew until it is applied too.
+    let status = scene.user.follow("cd second && terraform-provider-etcd status")?;
+    status.expect_output("the timers cannot renew them");
     scene.follow("cd second && tofu init -upgrade && tofu apply")?;
 
-    // So does the returning host, although all clusters are upgraded.
+    // The returning host keeps its access until the next apply reissues its certificate.
     client.boot()?;
-    renew_all(&site)?;
     assert!(accepts(&site, FILES));
     shell(client, &format!("mkdir /root/copy; cp {FILES}-* /root/copy"))?;
-    let finished = scene.follow(APPLY_AND_SHOW)?;
-    assert!(!finished.text.contains("cluster events"), "{finished}");
+    scene.follow("tofu apply && tofu plan -detailed-exitcode")?;
     renew_all(&site)?;
     assert!(accepts(&site, FILES) && accepts(&site, "/root/copy/etcd-demo"));
 

@@ -17,7 +17,7 @@ const MISLABELLED: &str = "
 find / -xdev -cnewer /root/marker >/root/changed
 grep -qx /opt/bin /root/changed
 restorecon -nvi -f /root/changed
-restorecon -nvR /opt /etc/etcd /etc/etcd-node /etc/step-ca /var/lib/etcd /var/lib/etcd-node
+restorecon -nvR /opt /etc/etcd /etc/etcd-node /etc/step-ca /var/lib/etcd-members /var/lib/etcd-node
 ";
 
 /// Runs each renewal in its service's sandbox and domain, although it is not due.

@@ -15,6 +15,10 @@ pub(super) async fn set_data_aside(
 ) -> Answer<wire::SetDataAsideResponse> {
     helper
         .on_host(move |world, key| {
+            if !request.destination.is_empty() {
+                world.rename_data(key, &request.path, &request.destination)?;
+                return Ok(wire::SetDataAsideResponse { moved_to: request.destination });
+            }
             if request.is_unmanaged {
                 let moved_to = world.host(key).set_unmanaged_aside(&request.path);
                 return Ok(wire::SetDataAsideResponse { moved_to });

@@ -193,9 +193,9 @@ fn the_six_jobs_work_as_printed() -> Outcome {
     let job = site.hosts()[0].root_text(&["sh", "-c", "cat /etc/etcd-node/backup-k8s*"])?;
     assert!(job.contains("\"days\": 14"), "{job}");
 
-    reader.change("## 3. Upgrade")?.expect_output("version: \"3.6.16\" -> \"3.7.3\"");
+    reader.change("## 3. Upgrade")?.expect_output("version: \"3.6.18\" -> \"3.7.5\"");
     let status = member(&site, 2, "events", 2479).etcdctl(&["endpoint", "status"])?;
-    assert!(status.contains("3.7.3"), "{status}");
+    assert!(status.contains("3.7.5"), "{status}");
 
     add_and_remove(&reader, &site, &bucket)?;
 

@@ -78,7 +78,8 @@ pub fn kept_rules_in_use(desired: &Desired, observed: &Observed, key: &NodeKey) 
         manifest.bootstrapped && manifest.restored.is_none_or(|mark| mark.is_done)
     });
     let is_resumed = backup_in_progress(desired, observed).is_some();
-    (is_resumed || !is_complete).then(|| names::restored_rules(&desired.name, key))
+    (is_resumed || !is_complete)
+        .then(|| names::restored_rules(desired.disks.home(), &desired.name, key))
 }
 
 /// The nodes whose schedules back up the cluster at the end of an apply that has restored it. The

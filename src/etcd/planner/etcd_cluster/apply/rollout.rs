@@ -152,9 +152,9 @@ mod tests {
         assert_eq!(
             tasks,
             [
-                "converge 3.6.16 after None",
-                "converge 3.7.3 after Some(6)",
-                "converge 3.7.3 after Some(7)",
+                "converge 3.6.18 after None",
+                "converge 3.7.5 after Some(6)",
+                "converge 3.7.5 after Some(7)",
                 "None"
             ]
         );
@@ -165,7 +165,7 @@ mod tests {
         let view = upgrade();
         let mut observed = view.observed.clone();
         silence(&mut observed, "2");
-        unit_mut(&mut observed, "2").exec_start = vec!["/opt/bin/etcd-3.6.16".to_owned()];
+        unit_mut(&mut observed, "2").exec_start = vec!["/opt/bin/etcd-3.6.18".to_owned()];
         let failed = |failure| {
             let mut rollout = Rollout::new(&view, &view.desired, Some(Consent::default()));
             next(&mut rollout, &view.observed);
@@ -176,13 +176,13 @@ mod tests {
 
         let mut rollout = failed(Failure::Step);
         assert_eq!(next(&mut rollout, &observed), "observe");
-        assert_eq!(next(&mut rollout, &observed), "converge 3.5.35 after None");
+        assert_eq!(next(&mut rollout, &observed), "converge 3.5.37 after None");
         assert_eq!(rollout.rollback_version(), Some(Version::new(3, 5, 35)));
         assert_ne!(rollout.guards().announced, Some(Consent::default()));
         assert_eq!(next(&mut rollout, &observed), "None");
 
         // A second member runs the new version, so the first one is no canary.
-        "3.6.16".clone_into(&mut etcd_mut(&mut observed, "3").version);
+        "3.6.18".clone_into(&mut etcd_mut(&mut observed, "3").version);
         let mut rollout = failed(Failure::Step);
         assert_eq!([(); 2].map(|()| next(&mut rollout, &observed)), ["observe", "None"]);
     }

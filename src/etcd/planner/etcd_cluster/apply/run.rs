@@ -344,7 +344,7 @@ mod tests {
     fn only_certificates_of_a_new_cluster_overlap_its_binaries() {
         let desired = desired(3);
         let (new, existing) = (observed_as(&desired, bare), observed(&desired));
-        let install = Step::InstallBinaries { node: key("1"), version: "3.6.16".to_owned() };
+        let install = Step::InstallBinaries { node: key("1"), version: "3.6.18".to_owned() };
         let issue = Step::IssueCertificate { node: key("1"), role: Role::Peer };
         let write = Step::WriteFiles { node: key("1"), requires_restart: false };
         let (create, update) = (run(None), run(Some(&[])));
@@ -412,15 +412,16 @@ mod tests {
             tolerance: Some(0),
             user: None,
             version: Some(version.to_owned()),
+            data_dir: None,
         };
-        let consent: Consent = restart("3.6.16").grant().into_iter().collect();
+        let consent: Consent = restart("3.6.18").grant().into_iter().collect();
         let passed = Planned { consent: consent.clone(), ..Planned::default() };
         let planned = facts.store_planned(&passed);
         assert_eq!(Observed::load(&planned), Ok(Some(facts.clone())));
         let loaded = Planned::load(&planned).consent;
         let covers =
             |step: Step| loaded.grant(&step.grant().expect("a disruption").disruption).is_some();
-        assert!(covers(restart("3.6.16")) && !covers(restart("3.7.3")));
+        assert!(covers(restart("3.6.18")) && !covers(restart("3.7.5")));
         // A failed apply leaves the planned private state behind, and the next plan must not
         // inherit its consent.
         assert_eq!(facts.store_planned(&Planned::default()), facts.store());

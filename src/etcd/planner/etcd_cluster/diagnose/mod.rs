@@ -16,6 +16,7 @@ use crate::{
             cluster::ClusterState,
             network, permission, revocation,
             status::{status, unavailable, why_not_healthy},
+            upgrade,
         },
         takeover,
     },
@@ -46,6 +47,7 @@ fn other_than_drift(state: &ClusterState<'_>) -> Vec<Problem> {
     found.extend(availability::unhealthy_old_members(state));
     found.extend(drained::problems(state));
     found.extend(revocation_problems(state));
+    found.extend(upgrade::problems(state));
     found.extend(outdated_timer(&state.desired.issuer, state.desired.has_timers));
     for key in state.nodes() {
         found.extend(availability::hung_member(state, key));

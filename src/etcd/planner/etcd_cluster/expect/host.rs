@@ -1,5 +1,7 @@
 //! The effects of steps on the files, certificates and units of a host.
 
+use std::path::Path;
+
 use formats::{
     pki::{role::Role, serial::Serial},
     unit_state::{ActiveState, LoadState, UnitFileState},
@@ -7,6 +9,8 @@ use formats::{
 
 use super::Expected;
 use crate::{
+    etcd_cluster::render::install::home,
+    etcd_cluster::render::running::step_version,
     etcd_cluster::{
         findings::{CertificateLevel, has_certificate},
         names,
@@ -32,7 +36,7 @@ use crate::{
     host::{expected::Access, item::Item},
     name::NodeKey,
     observation::facts::{CertificateFact, CheckResult, FileKind, HostFacts, Transient, UnitFact},
-    release::{archive::Project, binaries::archive_mismatch, version},
+    release::{archive::Project, binaries::archive_mismatch},
 };
 
 /// Stands for the hash of something that does not exist yet.
@@ -101,11 +105,13 @@ impl Expected<'_> {
             let hash = recorded.or_else(|| running.filter(|_| is_running));
             let hash = hash.filter(|_| is_other_build.is_none()).unwrap_or_else(|| NEW.to_owned());
             host.files.entry(etcd).or_default().recorded_sha256 = hash;
+            let step = step_version(desired, host);
             for directory in
-                [Project::Etcd.directory(&desired.version), Project::Step.directory(&version::STEP)]
+                [Project::Etcd.directory(&desired.version), Project::Step.directory(&step)]
             {
                 host.files.remove(&directory);
             }
+            let desired = &desired.with(|next| next.step_version = step);
             layout(desired, key, InitialState::Existing, "").expect(Part::Binaries, host);
             if let Some(former) = former {
                 let path = names::etcdutl(former);
@@ -186,7 +192,10 @@ impl Expected<'_> {
     }
 
     pub(super) fn keep_snapshot(&mut self, key: &NodeKey) {
-        let (owner, path) = (self.owner(), names::kept(&self.desired.name, &self.desired.version));
+        let (owner, path) = (
+            self.owner(),
+            names::kept(self.desired.disks.home(), &self.desired.name, &self.desired.version),
+        );
         self.on_host(key, |host| {
             host.files.remove(&path);
             host.expect_path(&owner, &path, FileKind::File, Access::root(0o600));
@@ -249,12 +258,29 @@ impl Expected<'_> {
         self.start_process(key);
     }
 
-    pub(super) fn restart(&mut self, key: &NodeKey, changes_user: bool) {
+    pub(super) fn restart(&mut self, key: &NodeKey, changes_user: bool, renames_data: bool) {
         if changes_user {
             self.change_user(key);
         }
+        if renames_data {
+            self.rename_data(key);
+        }
         self.note(key, Note::Started);
         self.start_process(key);
+    }
+
+    fn rename_data(&mut self, key: &NodeKey) {
+        let from = self.facts.located(self.desired, key).paths(key).data;
+        let to = self.desired.paths(key).data;
+        self.install(key, [home(self.desired)]);
+        self.on_host(key, |host| {
+            let moved = host.files.extract_if(.., |path, _| Path::new(path).starts_with(&from));
+            let moved: Vec<_> =
+                moved.map(|(path, file)| (path.replacen(&from, &to, 1), file)).collect();
+            host.files.extend(moved);
+        });
+        self.install(key, written(self.desired, key, InitialState::Existing));
+        self.note(key, Note::Relocated);
     }
 
     fn change_user(&mut self, key: &NodeKey) {

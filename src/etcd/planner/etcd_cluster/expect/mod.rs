@@ -98,7 +98,9 @@ impl<'a> Expected<'a> {
                     self.start(node);
                 }
             }
-            Step::RestartMember { node, user, .. } => self.restart(node, user.is_some()),
+            Step::RestartMember { node, user, data_dir, .. } => {
+                self.restart(node, user.is_some(), data_dir.is_some());
+            }
             Step::Reconnect { nodes } => {
                 for node in nodes {
                     self.install(node, written_with_proxy(&self.before, node));

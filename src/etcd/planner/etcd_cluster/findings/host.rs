@@ -8,15 +8,12 @@ use crate::{
         findings::{Finding, Remedy, drifted, requested},
         names,
         render::layout::{Part, idle_timers, units},
-        state::{
-            hosts::root_certificate::other_root, inputs::manifest::Manifest,
-            old_cluster::old_member_uses_default_data_dir,
-        },
+        state::{hosts::root_certificate::other_root, inputs::manifest::Manifest},
     },
     host::layout::Layout,
     name::NodeKey,
     observation::facts::HostFacts,
-    release::{archive::Project, binaries::archive_mismatch, version},
+    release::{archive::Project, binaries::archive_mismatch},
 };
 
 /// Checks that the configured service user exists.
@@ -43,9 +40,7 @@ pub(super) fn prepared(
     }
     for (path, cause) in layout.differences_by_path(Part::Prerequisites, host) {
         let is_reported = path == root && other_root.is_some();
-        let belongs_to_old_member =
-            path == names::HOME && old_member_uses_default_data_dir(desired, host);
-        if !is_reported && !belongs_to_old_member {
+        if !is_reported {
             found.push(Finding { drift: cause.into_drift(), remedy: Remedy::Prepare });
         }
     }
@@ -67,7 +62,9 @@ pub(super) fn prepared(
 
 pub(super) fn binaries(desired: &Desired, layout: &Layout<Part>, host: &HostFacts) -> Vec<Finding> {
     let mut found = Finding::all(layout.differences(Part::Binaries, host), Remedy::Install);
-    for (project, version) in [(Project::Etcd, &desired.version), (Project::Step, &version::STEP)] {
+    for (project, version) in
+        [(Project::Etcd, &desired.version), (Project::Step, &desired.step_version)]
+    {
         let sentence = archive_mismatch(project, version, host, &desired.archives);
         found.extend(sentence.map(|sentence| drifted(sentence, Remedy::Install)));
     }

@@ -27,7 +27,7 @@ use crate::{
         render::{
             files::InitialState,
             layout::layout,
-            running::{former_user, running_config},
+            running::{former_user, running_config, step_version},
         },
         state::cluster::ClusterState,
     },
@@ -173,6 +173,7 @@ pub(crate) fn has_certificate(
 
 /// Whether any of the cluster's binaries needs to be installed on a host.
 pub(crate) fn lacks_binaries(desired: &Desired, key: &NodeKey, host: &HostFacts) -> bool {
+    let desired = &desired.with(|next| next.step_version = step_version(desired, host));
     !host::binaries(desired, &layout(desired, key, InitialState::Existing, ""), host).is_empty()
 }
 
@@ -204,19 +205,17 @@ fn findings(
     }
     if state.is_on_other_disks(key) {
         let now = &state.located(key).disks;
-        found.push(drifted(
-            format!("its data is stored in {now}, expected {}", state.desired.disks),
-            Remedy::Relocate,
-        ));
-        // Create the directories first, so that a failure occurs before any member is removed.
-        if !state
-            .desired
-            .paths(key)
-            .directories()
-            .iter()
-            .all(|path| host.files.get(path).is_some_and(|file| !file.owner.is_empty()))
-        {
-            found.push(requested(Remedy::Prepare));
+        let sentence = format!("its data is stored in {now}, expected {}", state.desired.disks);
+        if state.moves_by_rename(key) {
+            found.push(drifted(sentence, Remedy::Restart));
+        } else {
+            found.push(drifted(sentence, Remedy::Relocate));
+            // Create the directories first, so that a failure occurs before any member is removed.
+            let is_own =
+                |path: &String| host.files.get(path).is_some_and(|it| !it.owner.is_empty());
+            if !state.desired.paths(key).directories().iter().all(is_own) {
+                found.push(requested(Remedy::Prepare));
+            }
         }
     }
     let desired = &*running_config(state, key);

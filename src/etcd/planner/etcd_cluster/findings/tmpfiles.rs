@@ -23,7 +23,7 @@ pub(super) fn rule(desired: &Desired, layout: &Layout<Part>, host: &HostFacts) -
             return Some(drifted(sentence, Remedy::InstallTmpfilesRule));
         }
     };
-    let home = names::HOME;
+    let home = desired.disks.home();
     let sentence = format!("{path}, which keeps {home} accessible after a reboot, {fault}");
     Some(drifted(sentence, Remedy::InstallTmpfilesRule))
 }

@@ -30,7 +30,13 @@ fn rule(desired: &Desired, observed: &Observed, step: &Step) -> Option<&'static 
 }
 
 fn restart() -> Step {
-    Step::RestartMember { node: key("1"), tolerance: Some(0), user: None, version: None }
+    Step::RestartMember {
+        node: key("1"),
+        tolerance: Some(0),
+        user: None,
+        version: None,
+        data_dir: None,
+    }
 }
 
 fn promote(member_id: u64) -> Step {

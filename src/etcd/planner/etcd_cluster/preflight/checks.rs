@@ -94,7 +94,7 @@ pub(super) fn allowed_changes(
         admin_user::check(before, state, diagnostics);
         // Adopted members get their directories when they converge.
         if before.nodes.keys().any(|key| state.origin(key).is_none()) {
-            data_directories::refuse(before, &view.desired, view.connection_changed, diagnostics);
+            data_directories::refuse(before, state, view.connection_changed, diagnostics);
         }
     }
 }
@@ -365,8 +365,18 @@ pub(super) fn directories(_: &View, state: &ClusterState<'_>, diagnostics: &mut 
     data_directories::check_ancestors(state, diagnostics);
 }
 
-pub(super) fn debian_package(_: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
-    data_directories::warn_of_package(state, diagnostics);
+pub(super) fn data_hazard(_: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
+    data_directories::warn_of_hazard(state, diagnostics);
+}
+
+pub(super) fn default_data_dir(
+    view: &View,
+    state: &ClusterState<'_>,
+    diagnostics: &mut Diagnostics,
+) {
+    if view.answers.is_data_dir_unset {
+        data_directories::require_choice(state, diagnostics);
+    }
 }
 
 pub(super) fn disks(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diagnostics) {

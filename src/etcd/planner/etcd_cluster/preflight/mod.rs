@@ -22,6 +22,7 @@ pub use self::{
     backup::{check_backup, scope as scope_of, too_large, too_new},
     hosts::registration::{Registered, Registration},
     new_cluster::{
+        data_version::version_of_data,
         disk_restore::plan_disk_restore,
         leftovers::{Leftover, Reach, leftovers},
     },
@@ -116,7 +117,9 @@ const CHECKS: &[Row<Find>] = &[
     row(&[CheckStage::Change], checks::unfinished_rotation),
     row(WRITES, checks::disks),
     row(WRITES, checks::directories),
-    row(PLANS, checks::debian_package),
+    row(CREATIONS, checks::default_data_dir),
+    // For an existing cluster, this is a problem.
+    row(&[CheckStage::PlanCreation], checks::data_hazard),
     row(
         &[CheckStage::PlanCreation, CheckStage::PlanChange, CheckStage::Change],
         ca_rotation::check_roots,

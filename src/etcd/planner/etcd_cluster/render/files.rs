@@ -285,7 +285,7 @@ pub(crate) fn unit_file(desired: &Desired, key: &NodeKey, phase: InitialState) -
 
 fn unit(desired: &Desired, key: &NodeKey, phase: InitialState) -> String {
     let paths = desired.paths(key);
-    let mounts = if desired.disks.is_default() {
+    let mounts = if desired.disks.is_conventional() {
         String::new()
     } else {
         format!("RequiresMountsFor={}\n", paths.directories().join(" "))

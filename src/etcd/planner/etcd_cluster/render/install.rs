@@ -17,7 +17,6 @@ use crate::{
         state::{
             cluster::ClusterState, inputs::origin::Origin,
             network::peer_urls::must_start_at_old_address,
-            old_cluster::old_member_uses_default_data_dir,
         },
     },
     host::{
@@ -47,11 +46,6 @@ pub fn queries(desired: &Desired, key: &NodeKey) -> Vec<Query> {
 pub fn to_prepare(state: &ClusterState<'_>, key: &NodeKey, root: &str) -> Vec<Item> {
     let current = running_config(state, key);
     let mut items = prepared(&current, key, root);
-    if state.host(key).is_some_and(|host| old_member_uses_default_data_dir(&current, host)) {
-        items.retain(
-            |item| !matches!(item, Item::SharedDirectory { path, .. } if path == names::HOME),
-        );
-    }
     items.extend(revocation_list(state, key));
     items.extend(next_disks(state, key));
     items
@@ -66,7 +60,6 @@ pub fn tmpfiles_rule(desired: &Desired, key: &NodeKey) -> Vec<Item> {
 /// data may be stored there.
 pub fn before_takeover(desired: &Desired) -> Vec<Item> {
     let directories = names::DIRECTORIES.into_iter();
-    let directories = directories.filter(|(path, _)| *path != names::HOME);
     let directories =
         directories.map(|(path, mode)| Item::SharedDirectory { path: path.to_owned(), mode });
     std::iter::once(user(desired)).chain(directories).collect()
@@ -157,6 +150,11 @@ pub fn ownership_transfer(desired: &Desired, key: &NodeKey) -> Vec<Item> {
     items.chain(token_key).chain(written(desired, key, InitialState::Existing)).collect()
 }
 
+/// The directory into which a member's data is renamed.
+pub fn home(desired: &Desired) -> Item {
+    Item::SharedDirectory { path: desired.disks.home().to_owned(), mode: names::HOME_MODE }
+}
+
 /// The directories for the data of a member.
 pub fn data(desired: &Desired, key: &NodeKey) -> Vec<Item> {
     let directory = |path| Item::Data { path, user: desired.user.clone(), group: names::GROUP };
@@ -165,7 +163,7 @@ pub fn data(desired: &Desired, key: &NodeKey) -> Vec<Item> {
 
 /// The directories that a member's data will move to, owned by its current user.
 fn next_disks(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Item> {
-    if !state.is_on_other_disks(key) {
+    if !state.is_on_other_disks(key) || state.moves_by_rename(key) {
         return Vec::new();
     }
     let user = running_config(state, key).user.clone();

@@ -18,7 +18,7 @@ use crate::{
         spec::trust::Trust,
     },
     host::{
-        debian_package,
+        conventional_home,
         item::Item,
         layout::{Entry, Layout, Rule},
         rendered_file::{RenderedFile, unit_path},
@@ -26,7 +26,8 @@ use crate::{
     name::NodeKey,
     release::{
         archive::Project,
-        binaries::{STEP_LINK, binary_directories, step_binary},
+        binaries::{STEP_LINK, binary_directories},
+        tools,
     },
 };
 
@@ -65,13 +66,20 @@ pub(crate) fn layout(
     let intact = |file| Entry::file(file).rule(Rule::Intact);
     let [root, issuer] = desired.issuer.files(root_pem);
     layout.add(Part::Prerequisites, [intact(root), intact(issuer).with_content()]);
-    layout.add(Part::Binaries, [Entry::binary(step_binary())]);
-    layout.observe([names::kept(name, version)]);
+    layout.add(Part::Binaries, [Entry::binary(tools::STEP.binary(&desired.step_version))]);
+    layout.observe(tools::STEP.versions().map(|version| tools::STEP.binary(&version)));
+    layout.observe([names::kept(desired.disks.home(), name, version)]);
     let rule = Entry::file(tmpfiles_rule(desired)).rule(Rule::IntactIfCreated).or_stricter(0);
     layout.add(Part::TmpfilesRule, [rule]);
-    layout.observe([names::VENDOR_TMPFILES, debian_package::PURGE_SCRIPT]);
+    layout.observe([names::VENDOR_TMPFILES]);
+    if desired.disks.attribute_in_conventional_home().is_some() {
+        layout.observe(conventional_home::evidence());
+    }
 
     layout.observe(paths.contents());
+    if let Some(other) = desired.disks.in_other_home().map(|disks| disks.paths(name, key)) {
+        layout.observe(other.contents().into_iter().chain([other.data]));
+    }
     let data_directory = |path| Entry::data_directory(path, &desired.user, names::GROUP);
     layout.add(Part::Prerequisites, paths.directories().into_iter().map(data_directory));
     let ancestors = desired.disks.ancestors().chain(desired.ancestors_of_directories());
@@ -83,7 +91,7 @@ pub(crate) fn layout(
     for (path, mode) in desired.shared_directories() {
         layout.add(Part::Prerequisites, [Entry::shared_directory(path, mode)]);
     }
-    let directories = binary_directories(Project::Etcd, version);
+    let directories = binary_directories(Project::Etcd, version, &desired.step_version);
     layout.add(Part::Binaries, directories.into_iter().map(Entry::binary_directory));
 
     let (link, target) = desired.binary_link();
@@ -181,7 +189,7 @@ fn renewal_timers(desired: &Desired) -> [String; 3] {
 
 /// The user that members run as.
 pub fn user(desired: &Desired) -> Item {
-    Item::User { name: desired.user.clone(), home: names::HOME, group: names::GROUP }
+    Item::User { name: desired.user.clone(), home: desired.disks.home(), group: names::GROUP }
 }
 
 /// Conventional names of the trusted roots, for operators and other tools. With two CAs on a host,
@@ -212,7 +220,7 @@ fn tmpfiles_rule(desired: &Desired) -> RenderedFile {
     let content = format!(
         "# Written by terraform-provider-etcd. Overrides rules that would lock members out of \
          their data at boot.\nd {} - - - -\n",
-        names::HOME
+        desired.disks.home()
     );
     RenderedFile::public(names::tmpfiles_rule(&desired.name), content)
 }

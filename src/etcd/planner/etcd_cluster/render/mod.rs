@@ -22,7 +22,7 @@ pub use self::{
     files::{InitialState, files, files_to_join, fingerprint},
     gateway::GatewayFiles,
     install::{
-        before_promotion, before_takeover, data, kept_copies, ownership_transfer, queries,
+        before_promotion, before_takeover, data, home, kept_copies, ownership_transfer, queries,
         tmpfiles_rule, to_prepare, to_start, to_take_over, written, written_without_restart,
     },
     layout::{idle_timers, units, user},

@@ -73,7 +73,7 @@ pub fn first_start_configuration(
 
 /// The file with the users and roles that a restore keeps, or its removal.
 pub fn kept_rules(desired: &Desired, key: &NodeKey, rules: Option<String>) -> Item {
-    let path = names::restored_rules(&desired.name, key);
+    let path = names::restored_rules(desired.disks.home(), &desired.name, key);
     match rules {
         Some(rules) => {
             Item::File(RenderedFile { mode: 0o600, ..RenderedFile::public(path, rules) })

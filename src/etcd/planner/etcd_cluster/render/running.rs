@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use semver::Version;
+
 use crate::{
     etcd_cluster::{
         change::Desired,
@@ -12,6 +14,7 @@ use crate::{
     host::drop_in,
     name::NodeKey,
     observation::facts::HostFacts,
+    release::tools,
 };
 
 /// The user that a member runs or crash-loops as, if it differs from the configured user and still
@@ -61,10 +64,15 @@ pub fn running_config<'a>(state: &ClusterState<'a>, key: &NodeKey) -> Cow<'a, De
     let started_with_desired_options = state.desired.change.former_places.contains_key(key)
         && started_with_desired_options(state, key);
     let located = state.located(key);
-    if former.is_none() && !started_with_desired_options {
+    let step = state.host(key).map(|host| step_version(state.desired, host));
+    let step = step.filter(|version| *version != located.step_version);
+    if former.is_none() && !started_with_desired_options && step.is_none() {
         return located;
     }
     let mut now = located.into_owned();
+    if let Some(version) = step {
+        now.step_version = version;
+    }
     if let Some(user) = former {
         user.clone_into(&mut now.user);
     }
@@ -72,6 +80,11 @@ pub fn running_config<'a>(state: &ClusterState<'a>, key: &NodeKey) -> Cow<'a, De
         now.change.former_places.remove(key);
     }
     Cow::Owned(now)
+}
+
+/// The version of the step CLI for a host.
+pub(crate) fn step_version(desired: &Desired, host: &HostFacts) -> Version {
+    tools::STEP.version_on(host, &names::owner(&desired.name))
 }
 
 /// Whether a member has been restarted with its configured options, including its addresses.

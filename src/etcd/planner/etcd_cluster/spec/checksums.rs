@@ -9,7 +9,7 @@ use super::config::Config;
 use crate::release::{
     archive::{Architecture, Project, Release},
     checksums::{Archives, is_sha256},
-    version::default_version,
+    version::latest_version,
 };
 
 impl Config {
@@ -34,7 +34,7 @@ impl Config {
 
     fn known_version(&self) -> Option<Version> {
         if self.version.is_null() {
-            return Some(default_version());
+            return Some(latest_version());
         }
         Version::parse(self.version.known()?).ok()
     }
@@ -132,6 +132,6 @@ mod tests {
             assert_eq!(reported("arm64", bad, new()).0, "Invalid SHA-256");
         }
         let known = "Checksum differs from the known SHA-256".to_owned();
-        assert_eq!(reported("amd64", &good, default_version()), (known, true));
+        assert_eq!(reported("amd64", &good, latest_version()), (known, true));
     }
 }

@@ -33,9 +33,11 @@ use crate::{
 pub struct Config {
     #[tf(flatten = common())]
     pub common: Common,
-    /// The etcd version, such as `3.7.3`. Changing it performs a rolling upgrade or downgrade in
-    /// one apply, through every minor version in between. Default: the latest 3.5 release that the
-    /// provider knows when the cluster is created.
+    /// The etcd version, such as `3.7.5`. Changing it performs a rolling upgrade or downgrade in
+    /// one apply, through every minor version in between. Default: the latest release that the
+    /// provider knows, or for a restore, a join or a takeover, the latest patch release of the
+    /// data's minor version. A default is kept until it has a known vulnerability, and is then
+    /// replaced by the latest patch release of its minor version.
     #[tf(optional, computed)]
     pub version: Attr<String>,
     #[tf(may_be_unknown, description = issuer_description())]
@@ -119,8 +121,10 @@ pub struct Config {
     pub metrics_address: Attr<String>,
     /// Parent of each member's data directory, `etcd-<name>-<key>`. It must be writable only by
     /// root. Changing it makes the members rejoin one at a time with empty data directories, which
-    /// requires at least three members. Default: `/var/lib/etcd`.
-    #[tf(optional)]
+    /// requires at least three members. Between `/var/lib/etcd` and the default, the directories
+    /// are renamed in a rolling restart instead, if both are on one file system. Default:
+    /// `/var/lib/etcd-members` for a new cluster; an existing one keeps its directory.
+    #[tf(optional, computed)]
     pub data_dir: Attr<String>,
     /// Parent of each member's write-ahead log directory, `etcd-<name>-<key>.wal`, for a dedicated
     /// disk. The same rules apply as for `data_dir`. Default: the log is stored in the data

@@ -1,6 +1,6 @@
 //! Plans the attributes that the provider chooses if the user omits them.
 
-use model::{Attr, Diagnostics};
+use model::Attr;
 
 use super::config::Config;
 use crate::{
@@ -16,12 +16,18 @@ impl Config {
         self.incarnation = Attr::unknown();
     }
 
-    /// Plans the version, the user, the timing, the checksums and the backup to restore. `prior` is
+    /// Plans the version, the directory, the user, the timing, the checksums and the backup to restore. `prior` is
     /// the default if the cluster is new.
     pub fn complete(&mut self, prior: &Self, config: &Self, archives: &Archives) {
         let is_new = *prior == Self::default();
         if self.version.is_null() {
-            self.version = version::default_version().to_string().into();
+            self.version.clone_from(&prior.version);
+        }
+        if self.version.is_null() && !(is_new && config.takes_version_from_data()) {
+            self.version = version::latest_version().to_string().into();
+        }
+        if self.data_dir.is_null() {
+            self.data_dir = if is_new { names::HOME.into() } else { prior.data_dir.clone() };
         }
         if is_new || self.may_restore_again(prior) {
             self.expect_restore();
@@ -47,26 +53,11 @@ impl Config {
         }
     }
 
-    /// Reports which version a new cluster gets if this configuration sets none. One that adopts or
-    /// joins members has to match their version instead, which other checks report.
-    pub fn check_default_version(&self) -> Diagnostics {
-        let mut diagnostics = Diagnostics::new();
-        if self.version.is_null() && !self.take_over.is_true() && self.join_endpoints.is_null() {
-            let default = version::default_version();
-            let latest = version::latest_version();
-            // Without the cluster's name, the CLI merges the warnings about several clusters.
-            diagnostics
-                .warning(
-                    Self::VERSION,
-                    format!("A new cluster without version gets etcd {default}"),
-                    "That is the oldest supported release line.",
-                )
-                .hint(format!(
-                    "Set version = \"{latest}\" for the latest release, or version = \
-                     \"{default}\" to confirm the default."
-                ));
-        }
-        diagnostics
+    /// Whether a creation from this configuration gets the version of the data that it starts with.
+    pub fn takes_version_from_data(&self) -> bool {
+        let takes_over = self.take_over.is_true() || self.take_over.is_unknown();
+        self.version.is_null()
+            && (takes_over || !self.restore.is_null() || !self.join_endpoints.is_null())
     }
 
     /// Whether a new restore may be triggered, so that the plan must select a backup again.
@@ -91,28 +82,4 @@ fn dedicated_user(name: &Attr<String>) -> Attr<String> {
     }
     let name = name.known().and_then(|name| Name::parse(name).ok());
     name.map(|name| names::user(&name)).into()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn warns_about_the_default_version_only_if_the_user_can_choose() {
-        let warnings = |change: fn(&mut Config)| {
-            let mut config = Config::default();
-            change(&mut config);
-            config.check_default_version().0
-        };
-        let [warning] = &warnings(|_| {})[..] else {
-            panic!("one warning");
-        };
-        assert!(!warning.is_error());
-        assert!(warning.summary.ends_with(&version::default_version().to_string()));
-        assert!(warning.detail().contains(&version::latest_version().to_string()));
-        assert_eq!(warnings(|config| config.version = "3.5.35".into()), []);
-        assert_eq!(warnings(|config| config.version = Attr::unknown()), []);
-        assert_eq!(warnings(|config| config.take_over = true.into()), []);
-        assert_eq!(warnings(|config| config.join_endpoints = Attr::unknown()), []);
-    }
 }

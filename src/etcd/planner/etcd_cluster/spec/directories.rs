@@ -16,7 +16,7 @@ use crate::{
 
 /// Directories that a member's sandbox hides, that do not survive a reboot, or that the provider
 /// uses for other files.
-const UNUSABLE: [&str; 12] = [
+const UNUSABLE: [&str; 13] = [
     "/boot",
     "/dev",
     "/etc/ssl/private",
@@ -28,6 +28,7 @@ const UNUSABLE: [&str; 12] = [
     "/sys",
     "/tmp",
     "/var/tmp",
+    names::CONVENTIONAL_HOME,
     names::HOME,
 ];
 
@@ -111,7 +112,11 @@ impl Spec {
 
     /// The directories that a host needs, with their modes. Other resources may use them too.
     pub fn shared_directories(&self) -> Vec<(&str, u32)> {
-        let mut all = names::DIRECTORIES.to_vec();
+        let mut all = vec![(self.disks.home(), names::HOME_MODE)];
+        if self.disks.attribute_in_conventional_home() == Some(Config::WAL_DIR) {
+            all.push((names::CONVENTIONAL_HOME, names::HOME_MODE));
+        }
+        all.extend(names::DIRECTORIES);
         for path in [&self.directories.config, &self.directories.certificates] {
             if all.iter().all(|(other, _)| other != path) {
                 all.push((path, PUBLIC));

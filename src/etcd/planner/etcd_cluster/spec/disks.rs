@@ -2,6 +2,7 @@
 
 use std::{fmt, path::Path};
 
+use formats::etcd::member::home_of;
 use model::{AttributeName, Diagnostics};
 use serde::{Deserialize, Serialize};
 
@@ -28,9 +29,10 @@ pub struct Disks {
     pub wal: Option<String>,
 }
 
+/// The directories of a state or a manifest that names none.
 impl Default for Disks {
     fn default() -> Self {
-        Self { data: names::HOME.to_owned(), wal: None }
+        Self { data: names::CONVENTIONAL_HOME.to_owned(), wal: None }
     }
 }
 
@@ -41,8 +43,10 @@ impl Disks {
         wal: Option<&str>,
         diagnostics: &mut Diagnostics,
     ) -> Self {
-        let disks =
-            Self { data: data.unwrap_or(names::HOME).to_owned(), wal: wal.map(str::to_owned) };
+        let disks = Self {
+            data: data.unwrap_or(names::CONVENTIONAL_HOME).to_owned(),
+            wal: wal.map(str::to_owned),
+        };
         for (attribute, path) in disks.by_attribute() {
             let why = if !paths::is_plain(path) {
                 "must be an absolute path of letters, digits, '-', '_' and '.', without a trailing \
@@ -62,9 +66,51 @@ impl Disks {
         disks
     }
 
-    /// Whether both directories have their defaults.
+    /// Whether these are the [`Default`] directories.
+    pub fn is_conventional(&self) -> bool {
+        self.data == names::CONVENTIONAL_HOME && self.wal.is_none()
+    }
+
+    /// Whether a cluster can have these directories without setting any.
     pub fn is_default(&self) -> bool {
-        self.data == names::HOME && self.wal.is_none()
+        self.in_other_home().is_some() && self.wal.is_none()
+    }
+
+    /// The directory for the cluster's other files of value.
+    pub fn home(&self) -> &'static str {
+        home_of(&self.data)
+    }
+
+    /// These directories with the other default `data_dir`, if they have one of the two. Between
+    /// those, data moves by a rename.
+    pub(crate) fn in_other_home(&self) -> Option<Self> {
+        let data = match self.data.as_str() {
+            names::HOME => names::CONVENTIONAL_HOME,
+            names::CONVENTIONAL_HOME => names::HOME,
+            _ => return None,
+        };
+        Some(Self { data: data.to_owned(), wal: self.wal.clone() })
+    }
+
+    /// The paths that must be on one mount for that rename: both parents, and the member's
+    /// directory in each.
+    pub fn paths_of_rename(&self, cluster: &Name, key: &NodeKey) -> Vec<String> {
+        let Some(other) = self.in_other_home() else { return Vec::new() };
+        let paths = |disks: &Self| [disks.data.clone(), disks.paths(cluster, key).data];
+        [paths(self), paths(&other)].concat()
+    }
+
+    /// Whether a host is known to have all [`Self::paths_of_rename`] on one mount.
+    pub(crate) fn allows_rename(&self, cluster: &Name, key: &NodeKey, host: &HostFacts) -> bool {
+        let paths = self.paths_of_rename(cluster, key);
+        let first = paths.first().and_then(|path| host.mounts.get(path));
+        first.is_some() && paths.iter().all(|path| host.mounts.get(path) == first)
+    }
+
+    /// The first of `data_dir` and `wal_dir` that is in the conventional directory.
+    pub(crate) fn attribute_in_conventional_home(&self) -> Option<AttributeName> {
+        let found = self.by_attribute().find(|(_, path)| home_of(path) == names::CONVENTIONAL_HOME);
+        found.map(|(attribute, _)| attribute)
     }
 
     /// The directories, each with the attribute that sets it.
@@ -77,8 +123,9 @@ impl Disks {
     pub fn ancestors(&self) -> impl Iterator<Item = (AttributeName, &str)> {
         self.by_attribute().flat_map(|(attribute, path)| {
             let above = Path::new(path).ancestors().filter_map(Path::to_str);
-            // The provider always makes root the owner of the default directory.
-            let above = above.take_while(|path| !["/", names::HOME].contains(path));
+            // The provider always makes root the owner of the home.
+            let home = home_of(path);
+            let above = above.take_while(move |path| !["/", home].contains(path));
             above.map(move |path| (attribute, path))
         })
     }

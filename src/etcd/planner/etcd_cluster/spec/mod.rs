@@ -65,6 +65,10 @@ pub struct Spec {
     pub id: String,
     /// Version of etcd on every member.
     pub version: Version,
+    /// A creation has yet to take `version` from the data that it starts with.
+    pub is_version_open: bool,
+    /// Version of the step CLI. The `running_config` of a node has the one for its host.
+    pub step_version: Version,
     /// One node for each member.
     pub nodes: BTreeMap<NodeKey, Node>,
     /// The zones of the nodes.
@@ -150,6 +154,15 @@ impl Spec {
     /// previous tool's certificates.
     pub fn is_root(&self) -> bool {
         self.admin_user.is_some() && self.trust != Trust::PreviousTool
+    }
+
+    /// The etcd that a creation installs, for its plan.
+    pub(crate) fn describe_release(&self) -> String {
+        if self.is_version_open {
+            "the latest patch release of the etcd version that wrote the data".to_owned()
+        } else {
+            format!("etcd {}", self.version)
+        }
     }
 
     /// The trigger of an in-place restore, if one is configured.

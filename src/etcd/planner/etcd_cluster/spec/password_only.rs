@@ -1,12 +1,8 @@
 //! What password-only clients require of the rest of the configuration (ADR 25).
 
 use model::{AttributeName, Diagnostics};
-use semver::Version;
 
-use crate::{
-    etcd_cluster::spec::{Spec, config::Config},
-    release::version,
-};
+use crate::etcd_cluster::spec::{Spec, config::Config};
 
 pub(crate) const ATTRIBUTE: AttributeName = Config::CLIENT_ADMISSION;
 pub(crate) const SETTING: &str = "client_admission = \"password\"";
@@ -41,18 +37,6 @@ pub(super) fn is_valid(spec: &Spec, diagnostics: &mut Diagnostics) -> bool {
             "cannot be set together with plaintext_client_port",
             "Passwords and tokens would cross the network unencrypted.",
             "Move all clients to TLS, and remove plaintext_client_port first.",
-        );
-    }
-    if let Some(line) = version::line(&spec.version).filter(|line| spec.version.patch < line.floor)
-    {
-        refuse(
-            &format!("requires etcd {} or later", Version::new(3, line.minor, line.floor)),
-            &format!(
-                "Anyone who can reach the client port could exploit the vulnerabilities of etcd \
-                 {}: {}.",
-                spec.version, line.advisories
-            ),
-            &format!("Upgrade to {} first.", line.newest_version()),
         );
     }
     if !spec.options.get("auth-token").is_empty() {

@@ -61,7 +61,7 @@ mod tests {
         );
 
         let version = |text| with("version", Value::string(text));
-        assert!(version("3.6.11") == version("3.6.16") && version("3.6.16") != version("3.7.3"));
+        assert!(version("3.6.11") == version("3.6.18") && version("3.6.18") != version("3.7.5"));
         let extra = |name| with("extra_options", Value::object([(name, Value::string("1"))]));
         for name in ["log-level", "experimental-warning-apply-duration"] {
             assert_eq!(extra(name), Config::default(), "{name}");

@@ -104,6 +104,8 @@ impl Spec {
             name: name?,
             id: String::new(),
             version: version?,
+            is_version_open: config.version.is_null(),
+            step_version: version::STEP,
             zones: Zones::of(&config.common.nodes),
             nodes,
             client_port: client_port?,
@@ -206,12 +208,12 @@ fn check_roles(cluster: &Name, config: &Config, diagnostics: &mut Diagnostics) {
 
 fn read_version(text: Option<&str>, diagnostics: &mut Diagnostics) -> Option<Version> {
     let Some(text) = text else {
-        return Some(version::default_version());
+        return Some(version::latest_version());
     };
-    // Require the canonical form: `v3.5.35`, for example, would differ from the value in the state.
+    // Require the canonical form: `v3.5.37`, for example, would differ from the value in the state.
     let parsed = Version::parse(text).ok();
     let Some(parsed) = parsed.filter(|parsed| version::plain(text).as_ref() == Some(parsed)) else {
-        let proposal = version::plain(text).unwrap_or_else(version::default_version);
+        let proposal = version::plain(text).unwrap_or_else(version::latest_version);
         diagnostics.error(
             Config::VERSION,
             "Invalid version",

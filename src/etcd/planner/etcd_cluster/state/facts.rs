@@ -109,6 +109,10 @@ impl<'a> ClusterState<'a> {
         self.observed.is_on_other_disks(self.desired, key)
     }
 
+    pub(crate) fn moves_by_rename(&self, key: &NodeKey) -> bool {
+        self.observed.moves_by_rename(self.desired, key)
+    }
+
     pub(crate) fn located(&self, key: &NodeKey) -> Cow<'a, Desired> {
         self.observed.located(self.desired, key)
     }

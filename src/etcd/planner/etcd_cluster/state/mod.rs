@@ -17,6 +17,7 @@ pub(crate) mod safety;
 pub(crate) mod split_brain;
 pub(crate) mod status;
 mod unfinished_restore;
+pub(crate) mod upgrade;
 
 pub use self::{
     departure::Departure,
@@ -37,6 +38,7 @@ pub use self::{
     old_cluster::{OldPeer, may_have_old_members, old_peer},
     quota::NEARLY_FULL_PERCENT,
     revocation::{delivery, required as required_revocations},
+    upgrade::Upgrade,
 };
 pub(crate) use self::{
     lineage::relation, network::reachability::blocked_ports, split_brain::split_brain,

@@ -19,7 +19,7 @@ use formats::{
 use crate::{
     etcd_cluster::{
         names,
-        state::{cluster::ClusterState, inputs::manifest::Manifest, safety::may_disrupt},
+        state::{cluster::ClusterState, inputs::manifest::Manifest, upgrade},
     },
     name::NodeKey,
     observation::{
@@ -122,17 +122,10 @@ pub fn delivery(host: &HostFacts, unit: &str, configuration_path: &str) -> Deliv
 
 /// Why members are not restarted only to make them check for revoked certificates.
 pub(crate) fn deferral(state: &ClusterState<'_>) -> Option<&'static str> {
-    let desired = state.desired;
-    // From etcd 3.6 on, Patroni before 4.1.1 does not log in again after its member has restarted.
-    let may_demote_patroni =
-        desired.admin_user.is_some() && desired.access().serves_http && desired.version.minor >= 6;
-    let is_safe = |key| state.is_healthy(key) && may_disrupt(state, key).is_ok();
-    match desired.change.restarts_for_revocation {
+    match state.desired.change.restarts_for_revocation {
         Some(false) => Some("the plan has not announced it"),
-        None if may_demote_patroni => Some("it could demote a Patroni before 4.1.1"),
-        None if desired.nodes.len() < 3 => Some("it would interrupt the cluster"),
-        None if !state.nodes().all(is_safe) => Some("not all members are healthy"),
-        Some(true) | None => None,
+        Some(true) => None,
+        None => upgrade::deferral(state),
     }
 }
 

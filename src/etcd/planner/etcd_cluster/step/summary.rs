@@ -47,9 +47,13 @@ fn is_rolling_step(step: &Step) -> bool {
 /// The sentence of a restart or a defragmentation, with `nodes` in place of the step's own node.
 fn outage(step: &Step, nodes: &str) -> Option<String> {
     match step {
-        Step::RestartMember { tolerance, user, version, .. } => {
-            Some(text::restart(nodes, *tolerance, user.as_deref(), version.as_deref()))
-        }
+        Step::RestartMember { tolerance, user, version, data_dir, .. } => Some(text::restart(
+            nodes,
+            *tolerance,
+            user.as_deref(),
+            version.as_deref(),
+            data_dir.as_deref(),
+        )),
         Step::Defragment { tolerance, .. } => Some(text::defragmentation(nodes, *tolerance)),
         _ => None,
     }

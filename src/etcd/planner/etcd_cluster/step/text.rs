@@ -96,9 +96,13 @@ fn sentence(step: &Step) -> String {
         Step::UpdateMember { node, peer_url, .. } => {
             format!("set {peer_url} as the peer URL of node {node}")
         }
-        Step::RestartMember { node, tolerance, user, version } => {
-            restart(&format!("node {node}"), *tolerance, user.as_deref(), version.as_deref())
-        }
+        Step::RestartMember { node, tolerance, user, version, data_dir } => restart(
+            &format!("node {node}"),
+            *tolerance,
+            user.as_deref(),
+            version.as_deref(),
+            data_dir.as_deref(),
+        ),
         Step::Reconnect { nodes } => reconnection(nodes),
         Step::RestartTogether { .. } => FULL_RESTART.to_owned(),
         Step::StopMember { node } => format!("stop node {node}, which is not in the member list"),
@@ -194,14 +198,17 @@ pub(super) fn restart(
     tolerance: Option<usize>,
     user: Option<&str>,
     version: Option<&str>,
+    data_dir: Option<&str>,
 ) -> String {
+    let data_dir = data_dir.map(|path| format!(", with the data directory renamed into {path}"));
     let version = version.map(|version| format!(" as etcd {version}"));
     let user =
         user.map(|user| format!(" as user {user}, which takes ownership of its data and keys"));
     format!(
-        "restart {nodes}{}{}; {}",
+        "restart {nodes}{}{}{}; {}",
         version.unwrap_or_default(),
         user.unwrap_or_default(),
+        data_dir.unwrap_or_default(),
         availability(tolerance)
     )
 }

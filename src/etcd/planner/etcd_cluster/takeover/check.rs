@@ -51,7 +51,7 @@ pub(crate) fn announce(desired: &Desired) -> Vec<String> {
     let hosts = desired.nodes.keys().map(|key| desired.label(key));
     let hosts: Vec<String> = hosts.collect();
     let mut steps = vec![
-        format!("install etcd {} on {}", desired.version, hosts.join(", ")),
+        format!("install {} on {}", desired.describe_release(), hosts.join(", ")),
         "copy the members' existing certificates".to_owned(),
     ];
     if desired.converges() {

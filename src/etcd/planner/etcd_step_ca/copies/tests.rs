@@ -41,8 +41,8 @@ fn a_new_standby_gets_the_keys_after_the_binaries() {
         |_, second| *second = bare(),
         &expect![[r#"
             drift: node 2 (10.0.1.20): /etc/systemd/system/step-ca.service is missing
-            drift: node 2 (10.0.1.20): /opt/step-ca/0.30.2/step-ca is missing
-            drift: node 2 (10.0.1.20): /opt/step/0.30.2/step is missing
+            drift: node 2 (10.0.1.20): /opt/step-ca/0.31.0/step-ca is missing
+            drift: node 2 (10.0.1.20): /opt/step/0.31.1/step is missing
             drift: node 2 (10.0.1.20): the keys have not been copied from node 1 (10.0.1.10)
             prepare the host of node 2
             install step-ca and step on node 2
@@ -172,8 +172,8 @@ fn an_active_node_without_keys_gets_them_from_a_standby() {
         lose,
         &expect![[r#"
             drift: node 1 (10.0.1.10): /etc/systemd/system/step-ca.service is missing
-            drift: node 1 (10.0.1.10): /opt/step-ca/0.30.2/step-ca is missing
-            drift: node 1 (10.0.1.10): /opt/step/0.30.2/step is missing
+            drift: node 1 (10.0.1.10): /opt/step-ca/0.31.0/step-ca is missing
+            drift: node 1 (10.0.1.10): /opt/step/0.31.1/step is missing
             drift: node 1 (10.0.1.10): the keys have not been copied from node 2 (10.0.1.20)
             drift: node 1 (10.0.1.10): unit step-ca.service is not enabled
             drift: node 1 (10.0.1.10): unit step-ca.service is stopped
@@ -217,8 +217,8 @@ fn a_ca_without_any_copy_is_lost() {
         &expect![[r#"
             drift: node 1 (10.0.1.10): the CA in /etc/step-ca is missing
             drift: node 2 (10.0.1.20): /etc/systemd/system/step-ca.service is missing
-            drift: node 2 (10.0.1.20): /opt/step-ca/0.30.2/step-ca is missing
-            drift: node 2 (10.0.1.20): /opt/step/0.30.2/step is missing
+            drift: node 2 (10.0.1.20): /opt/step-ca/0.31.0/step-ca is missing
+            drift: node 2 (10.0.1.20): /opt/step/0.31.1/step is missing
             prepare the host of node 2
             install step-ca and step on node 2
             write the systemd unit on node 2

@@ -73,8 +73,8 @@ fn creates_a_ca_and_resumes_from_any_point() {
     begin(&mut unfinished, &desired.id);
     expect![[r#"
         drift: node 1 (10.0.1.10): /etc/systemd/system/step-ca.service is missing
-        drift: node 1 (10.0.1.10): /opt/step-ca/0.30.2/step-ca is missing
-        drift: node 1 (10.0.1.10): /opt/step/0.30.2/step is missing
+        drift: node 1 (10.0.1.10): /opt/step-ca/0.31.0/step-ca is missing
+        drift: node 1 (10.0.1.10): /opt/step/0.31.1/step is missing
         drift: node 1 (10.0.1.10): the CA in /etc/step-ca has not been created
         drift: node 1 (10.0.1.10): unit step-ca.service is not enabled
         drift: node 1 (10.0.1.10): unit step-ca.service is stopped
@@ -90,8 +90,8 @@ fn creates_a_ca_and_resumes_from_any_point() {
     unfinished.owner = Some(manifest(&desired, ""));
     expect![[r#"
         drift: node 1 (10.0.1.10): /etc/systemd/system/step-ca.service is missing
-        drift: node 1 (10.0.1.10): /opt/step-ca/0.30.2/step-ca is missing
-        drift: node 1 (10.0.1.10): /opt/step/0.30.2/step is missing
+        drift: node 1 (10.0.1.10): /opt/step-ca/0.31.0/step-ca is missing
+        drift: node 1 (10.0.1.10): /opt/step/0.31.1/step is missing
         drift: node 1 (10.0.1.10): the CA in /etc/step-ca has not been created
         drift: node 1 (10.0.1.10): unit step-ca.service is not enabled
         drift: node 1 (10.0.1.10): unit step-ca.service is stopped
@@ -104,7 +104,7 @@ fn creates_a_ca_and_resumes_from_any_point() {
         mark the creation as complete on node 1"#]]
     .assert_eq(&describe_plan(&desired, &observation_of(unfinished)));
     expect![[r#"
-        install step-ca 0.30.2 and step 0.30.2 on node 1 (10.0.1.10)
+        install step-ca 0.31.0 and step 0.31.1 on node 1 (10.0.1.10)
         generate the root, the intermediate and provisioner etcd-provisioner on node 1 (10.0.1.10)
         start step-ca on port 9000"#]]
     .assert_eq(&desired.announce_creation(&crate::etcd_step_ca::Answers::default()).join("\n"));
@@ -125,15 +125,15 @@ fn repairs_missing_and_edited_files() {
         move |host: &mut HostFacts| assert!(host.files.remove(path).is_some(), "{path}")
     };
     check(
-        remove("/opt/step-ca/0.30.2/step-ca"),
+        remove("/opt/step-ca/0.31.0/step-ca"),
         &expect![[r#"
-            drift: node 1 (10.0.1.10): /opt/step-ca/0.30.2/step-ca is missing
+            drift: node 1 (10.0.1.10): /opt/step-ca/0.31.0/step-ca is missing
             install step-ca and step on node 1"#]],
     );
     check(
-        remove("/opt/step/0.30.2/step"),
+        remove("/opt/step/0.31.1/step"),
         &expect![[r#"
-            drift: node 1 (10.0.1.10): /opt/step/0.30.2/step is missing
+            drift: node 1 (10.0.1.10): /opt/step/0.31.1/step is missing
             install step-ca and step on node 1"#]],
     );
     check(
@@ -148,9 +148,9 @@ fn repairs_missing_and_edited_files() {
         }
     };
     check(
-        edit("/opt/step-ca/0.30.2/step-ca"),
+        edit("/opt/step-ca/0.31.0/step-ca"),
         &expect![[r#"
-            drift: node 1 (10.0.1.10): /opt/step-ca/0.30.2/step-ca differs from the binary that was installed
+            drift: node 1 (10.0.1.10): /opt/step-ca/0.31.0/step-ca differs from the binary that was installed
             install step-ca and step on node 1"#]],
     );
     check(
@@ -276,12 +276,12 @@ fn repairs_units() {
     let mut poisoned = host(&desired);
     let directory = FileFact {
         recorded_sha256: "0".repeat(64),
-        ..poisoned.files["/opt/step-ca/0.30.2/step-ca"].clone()
+        ..poisoned.files["/opt/step-ca/0.31.0/step-ca"].clone()
     };
-    let path = "/opt/step-ca/0.30.2".to_owned();
+    let path = "/opt/step-ca/0.31.0".to_owned();
     poisoned.files.insert(path, directory);
     expect![[r#"
-        drift: node 1 (10.0.1.10): /opt/step-ca/0.30.2 was extracted from an archive with SHA-256 0000000000000000000000000000000000000000000000000000000000000000, expected 126615795bafe3f2d3f890e2d628fa6e2857315fb48d0671d34b23047cc37d73
+        drift: node 1 (10.0.1.10): /opt/step-ca/0.31.0 was extracted from an archive with SHA-256 0000000000000000000000000000000000000000000000000000000000000000, expected 126615795bafe3f2d3f890e2d628fa6e2857315fb48d0671d34b23047cc37d73
         install step-ca and step on node 1
         restart step-ca on node 1; signing pauses briefly
         wait until step-ca on node 1 responds"#]].assert_eq(&describe_plan(&desired, &observation_of(poisoned)));

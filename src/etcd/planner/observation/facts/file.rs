@@ -18,11 +18,22 @@ pub struct SpaceFact {
 }
 
 impl SpaceFact {
+    /// `None` if the helper could not determine it.
+    pub fn mount(&self) -> Option<Mount> {
+        (self.device != 0).then(|| Mount { device: self.device, point: self.mount_point.clone() })
+    }
+
     /// Whether a directory can be renamed from here to `other`, if that is known.
     pub(crate) fn is_same_mount(&self, other: &Self) -> Option<bool> {
-        (self.device != 0 && other.device != 0)
-            .then(|| self.device == other.device && self.mount_point == other.mount_point)
+        Some(self.mount()? == other.mount()?)
     }
+}
+
+/// A mounted file system.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Mount {
+    pub device: u64,
+    pub point: String,
 }
 
 /// A file, directory or link that exists.

@@ -23,7 +23,7 @@ use std::{
 pub use check_result::CheckResult;
 pub use copies::{CopiesFact, DatabaseFact};
 pub use etcd::{Authentication, EtcdFact, MemberFact, TlsFault};
-pub use file::{FileFact, FileKind, SpaceFact};
+pub use file::{FileFact, FileKind, Mount, SpaceFact};
 use formats::etcd::configuration::Configuration;
 pub use formats::etcd::health::MemberHealth;
 pub use ledger::{Installation, JournalFact, LoginFiles, OwnerFact};
@@ -142,6 +142,14 @@ pub struct HostFacts {
     /// File systems, by a path on them. Not stored, because free space changes constantly.
     #[serde(skip)]
     pub space: Transient<BTreeMap<String, SpaceFact>>,
+    /// The mount of each path of `space`. A directory can be renamed only within one.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub mounts: BTreeMap<String, Mount>,
+    /// Whether the download source has the releases that an upgrade would install here, by their
+    /// directories. The refresh checks that, because the plan that Core repeats during the apply
+    /// must decide alike.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub archives: BTreeMap<String, bool>,
     /// Whether a renewal could reach the CA from this host.
     #[serde(skip)]
     pub ca_connection: Transient<Result<(), String>>,

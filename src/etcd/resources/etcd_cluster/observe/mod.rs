@@ -25,11 +25,13 @@ use planner::{
     host::disk_space,
     name::NodeKey,
     observation::facts::Fact,
+    release::{tools, version::security_update},
 };
 use runtime::diagnostics::HostError;
 use tokio::time::{Instant, sleep};
 
 use crate::remote::{
+    archives::Supply,
     copies::{
         Buckets, {self},
     },
@@ -121,6 +123,9 @@ pub(super) async fn refresh(
         sleep(Duration::from_secs(1)).await;
     };
     let mut observed = Observed::of(add_members_in_rotation(hosts, desired, facts, limit).await);
+    if let Some(update) = security_update(&desired.version) {
+        Supply::new(hosts, &desired.archives).add_etcd(&update, &mut observed.hosts).await;
+    }
     if are_needed(&ClusterState::new(desired, &observed)) {
         Box::pin(copies::add(hosts, desired, &mut observed, Buckets::Listed)).await;
     }
@@ -208,6 +213,8 @@ async fn observe_nodes(
         }
     }
     super::takeover::add_originals(hosts, desired, &mut observed, limit).await;
+    let supply = Supply::new(hosts, &desired.archives);
+    supply.add_tools(&[tools::STEP], &owner, &mut observed.hosts).await;
     (observed.hosts, failures)
 }
 
@@ -477,8 +484,9 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
             .disks
             .by_attribute()
             .map(|(_, path)| path)
-            .chain([disk_space::BINARIES.0, disk_space::DATA.0])
+            .chain([disk_space::BINARIES.0, desired.disks.home()])
             .map(str::to_owned)
+            .chain(desired.disks.paths_of_rename(&desired.name, key))
             .collect(),
         ..ObserveRequest::default()
     }

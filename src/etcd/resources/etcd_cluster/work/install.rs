@@ -19,6 +19,7 @@ use crate::{
     download::Project,
     remote::{binaries, requests::control},
 };
+use host::{proto::SetDataAsideRequest, rpc};
 
 impl ClusterWork<'_> {
     pub(super) async fn prepare(&self, key: &NodeKey) -> Result<Ensure, HostError> {
@@ -80,6 +81,7 @@ impl ClusterWork<'_> {
             id: &desired.id,
             project: Project::Etcd,
             version: &desired.version,
+            step_version: &self.current_configuration(key).step_version.clone(),
             unit_link: &desired.binary_link().0,
             machine: &machine,
             address: desired.nodes.get(key).map(|node| node.address),
@@ -129,6 +131,24 @@ impl ClusterWork<'_> {
         let located = lock_ignoring_poison(&self.last_observed).located(self.desired, key);
         self.ensure(key, cluster::render::ownership_transfer(&located, key)).await?;
         Ok(())
+    }
+
+    /// Stops a member, and renames its directory into the configured `data_dir`. Until its files
+    /// follow, the unit's assertion keeps it from starting empty.
+    pub(super) async fn rename_data(&self, key: &NodeKey) -> Result<(), HostError> {
+        // Do this while the member still runs, so that a failure causes no outage.
+        self.ensure(key, vec![cluster::render::home(self.desired)]).await?;
+        self.control_member(key, Verb::Stop).await?;
+        let request = SetDataAsideRequest {
+            owner: self.owner(),
+            path: self.current_configuration(key).paths(key).data,
+            unit: cluster::names::unit(&self.desired.name, key),
+            destination: self.desired.paths(key).data,
+            ..SetDataAsideRequest::default()
+        };
+        self.hosts.call(key, "SetDataAside", rpc!(set_data_aside, request)).await?;
+        let items = cluster::render::written(self.desired, key, InitialState::Existing);
+        self.write_with_note(key, Note::Relocated, self.request(items)).await.map(drop)
     }
 
     /// The manifest names the new directories only after the former data was moved aside.

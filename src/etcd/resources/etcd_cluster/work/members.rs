@@ -272,14 +272,18 @@ impl ClusterWork<'_> {
         )
     }
 
-    /// Restarts a member, and first changes its system user if `changes_user` is set.
+    /// Restarts a member, and changes its system user or its directory while it is stopped.
     pub(super) async fn restart(
         &self,
         key: &NodeKey,
         changes_user: bool,
+        renames_data: bool,
     ) -> Result<Ensure, HostError> {
         if changes_user {
             self.change_user(key).await?;
+        }
+        if renames_data {
+            self.rename_data(key).await?;
         }
         self.start_and_check(key, Verb::Restart).await?;
         self.write_with_note(key, Note::Started, self.request(Vec::new())).await?;
@@ -327,7 +331,7 @@ impl ClusterWork<'_> {
                 path,
                 unit: names::unit(&self.desired.name, key),
                 now_ms,
-                is_unmanaged: false,
+                ..SetDataAsideRequest::default()
             };
             let response =
                 self.hosts.call(key, "SetDataAside", rpc!(set_data_aside, request)).await?;

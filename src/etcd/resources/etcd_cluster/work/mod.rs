@@ -373,7 +373,9 @@ impl ClusterWork<'_> {
             Step::UpdateMember { node, member_id, peer_url } => {
                 self.update_member(node, require_member_id(*member_id)?, peer_url).await
             }
-            Step::RestartMember { node, user, .. } => self.restart(node, user.is_some()).await,
+            Step::RestartMember { node, user, data_dir, .. } => {
+                Box::pin(self.restart(node, user.is_some(), data_dir.is_some())).await
+            }
             Step::Reconnect { nodes } => self.reconnect(nodes).await,
             Step::RestartTogether { nodes } => self.restart_all(nodes).await,
             Step::StopMember { node } => self.stop(node).await,

@@ -103,8 +103,12 @@ impl ClusterWork<'_> {
             }),
             owner: self.owner(),
             id: desired.id.clone(),
-            path: names::kept(&desired.name, &desired.version),
-            former: names::upgrade_snapshot_prefix(&desired.name, &desired.version),
+            path: names::kept(desired.disks.home(), &desired.name, &desired.version),
+            former: names::upgrade_snapshot_prefix(
+                desired.disks.home(),
+                &desired.name,
+                &desired.version,
+            ),
         };
         let response = self.hosts.call(key, "KeepSnapshot", rpc!(keep_snapshot, request)).await?;
         Ok(ensured(response.outcome()))

@@ -39,7 +39,7 @@ fn a_reinstalled_host_is_prepared_once_the_quorum_is_back() {
         start node 3
         wait until nodes 1, 3 are healthy
         prepare the host of node 2
-        install etcd 3.5.35 on node 2
+        install etcd 3.5.37 on node 2
         issue the peer certificate of node 2
         issue the server certificate of node 2
         issue the client certificate of node 2
@@ -70,7 +70,7 @@ fn a_new_node_has_no_member_to_remove() {
 
 #[test]
 fn no_member_is_removed_if_etcd_would_refuse_its_successor() {
-    for (version, is_replaced) in [("3.5.21", false), ("3.5.35", true)] {
+    for (version, is_replaced) in [("3.5.21", false), ("3.5.37", true)] {
         let version = Version::parse(version).expect("a version");
         let desired = desired(5).with(|next| next.version = version);
         let mut facts = observed(&desired);

@@ -12,7 +12,7 @@ fn finds_inaccessible_binaries_and_directories() {
     check(
         |observed| file_mut(observed, "2", &binary).mode = 0,
         &expect![
-            "node 2 (10.0.1.12): /opt/etcd/3.5.35/etcd has mode 0000 and owner root, expected \
+            "node 2 (10.0.1.12): /opt/etcd/3.5.37/etcd has mode 0000 and owner root, expected \
              0755 and root"
         ],
     );
@@ -30,8 +30,8 @@ fn finds_inaccessible_binaries_and_directories() {
     check(
         unlinked,
         &expect![[r#"
-            node 2 (10.0.1.12): /opt/bin/etcd-3.5.35 does not point to /opt/etcd/3.5.35/etcd
-            node 3 (10.0.1.13): /opt/bin/etcd-3.5.35 is missing"#]],
+            node 2 (10.0.1.12): /opt/bin/etcd-3.5.37 does not point to /opt/etcd/3.5.37/etcd
+            node 3 (10.0.1.13): /opt/bin/etcd-3.5.37 is missing"#]],
     );
     let directory_drift = |observed: &mut Observed| {
         for path in ["/etc/etcd", "/etc/etcd/ssl", "/var/lib/etcd"] {
@@ -55,7 +55,11 @@ fn finds_inaccessible_binaries_and_directories() {
     let older = |observed: &mut Observed| {
         let directories = names::DIRECTORIES.map(|(path, _)| path.to_owned()).into_iter();
         let host = host_mut(observed, "2");
-        for path in directories.chain(binary_directories(Project::Etcd, &desired(3).spec.version)) {
+        for path in directories.chain(binary_directories(
+            Project::Etcd,
+            &desired(3).version,
+            &desired(3).step_version,
+        )) {
             assert!(host.files.remove(&path).is_some(), "{path}");
         }
     };
@@ -74,7 +78,7 @@ fn records_each_cluster_that_uses_a_binary() {
         }
     }
     assert_eq!(sentences(&desired, &facts), [""; 0]);
-    expect!["install etcd 3.5.35 on node 2\n"].assert_eq(&planned(&desired, &facts));
+    expect!["install etcd 3.5.37 on node 2\n"].assert_eq(&planned(&desired, &facts));
 }
 
 #[test]
@@ -139,20 +143,20 @@ fn finds_missing_host_prerequisites() {
 #[test]
 fn finds_missing_or_modified_binaries() {
     check(
-        remove("/opt/etcd/3.5.35/etcdctl"),
-        &expect!["node 2 (10.0.1.12): /opt/etcd/3.5.35/etcdctl is missing"],
+        remove("/opt/etcd/3.5.37/etcdctl"),
+        &expect!["node 2 (10.0.1.12): /opt/etcd/3.5.37/etcdctl is missing"],
     );
     check(
-        remove("/opt/step/0.30.2/step"),
-        &expect!["node 2 (10.0.1.12): /opt/step/0.30.2/step is missing"],
+        remove("/opt/step/0.31.1/step"),
+        &expect!["node 2 (10.0.1.12): /opt/step/0.31.1/step is missing"],
     );
     let changed = |observed: &mut Observed| {
-        "other".clone_into(&mut file_mut(observed, "2", "/opt/etcd/3.5.35/etcd").sha256);
+        "other".clone_into(&mut file_mut(observed, "2", "/opt/etcd/3.5.37/etcd").sha256);
     };
     check(
         changed,
         &expect![
-            "node 2 (10.0.1.12): /opt/etcd/3.5.35/etcd differs from the binary that was installed"
+            "node 2 (10.0.1.12): /opt/etcd/3.5.37/etcd differs from the binary that was installed"
         ],
     );
     let other = |observed: &mut Observed| {
@@ -169,13 +173,13 @@ fn finds_binaries_from_a_different_archive() {
     let mut desired = desired(3);
     desired.archives = Archives::trusting("").expect("no checksums of one's own");
     let mut facts = observed(&desired);
-    for path in ["/opt/etcd/3.5.35", "/opt/step/0.30.2"] {
+    for path in ["/opt/etcd/3.5.37", "/opt/step/0.31.1"] {
         file_mut(&mut facts, "2", path).recorded_sha256 = "0".repeat(64);
     }
     let text = sentences(&desired, &facts).join("\n");
     expect![[r#"
-        node 2 (10.0.1.12): /opt/etcd/3.5.35 was extracted from an archive with SHA-256 0000000000000000000000000000000000000000000000000000000000000000, expected ca9f94cdc80be66923ef571d82b128819d0f5f3aa9f01522bafd991618ee29d1
-        node 2 (10.0.1.12): /opt/step/0.30.2 was extracted from an archive with SHA-256 0000000000000000000000000000000000000000000000000000000000000000, expected abf5ffe9a39c01c7b4e777d50a96f30f33f5bd8eeafa2dfeef22b8a4abeee14a"#]].assert_eq(&text);
+        node 2 (10.0.1.12): /opt/etcd/3.5.37 was extracted from an archive with SHA-256 0000000000000000000000000000000000000000000000000000000000000000, expected ca9f94cdc80be66923ef571d82b128819d0f5f3aa9f01522bafd991618ee29d1
+        node 2 (10.0.1.12): /opt/step/0.31.1 was extracted from an archive with SHA-256 0000000000000000000000000000000000000000000000000000000000000000, expected abf5ffe9a39c01c7b4e777d50a96f30f33f5bd8eeafa2dfeef22b8a4abeee14a"#]].assert_eq(&text);
 }
 
 #[test]

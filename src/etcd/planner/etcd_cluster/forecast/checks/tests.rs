@@ -125,6 +125,7 @@ fn an_apply_runs_with_more_tolerance_than_announced_but_not_with_less() {
             tolerance: Some(announced),
             user: None,
             version: None,
+            data_dir: None,
         };
         let run = Run::new(Observed::default(), Some(restart.grant().into_iter().collect()));
         run.next(&configured, &facts).expect("a plan")
@@ -153,11 +154,11 @@ fn adding_a_member_fails_at_plan_while_too_many_are_down() {
         reported(&view(&before, desired, fault))
     };
     assert_eq!(
-        grow(3, "3.5.35", &|observed| lose(observed, "3")),
+        grow(3, "3.5.37", &|observed| lose(observed, "3")),
         ["error: Cluster k8s: too many members are down to add node 4 (10.0.1.14)"]
     );
-    assert_eq!(grow(1, "3.5.35", &|_| {}), [""; 0]);
-    assert_eq!(grow(3, "3.5.35", &|observed| stop(observed, "3")), [""; 0]);
+    assert_eq!(grow(1, "3.5.37", &|_| {}), [""; 0]);
+    assert_eq!(grow(3, "3.5.37", &|observed| stop(observed, "3")), [""; 0]);
     for (version, errors) in [("3.5.29", 1), ("3.5.30", 0), ("3.6.10", 1), ("3.6.11", 0)] {
         let found = grow(5, version, &|observed| lose(observed, "3"));
         assert_eq!(found.len(), errors, "{version}: {found:?}");
@@ -190,10 +191,10 @@ fn deny(observed: &mut Observed) {
 
 #[test]
 fn a_missing_role_fails_only_plans_that_need_it() {
-    let before = running(3, "3.6.16");
+    let before = running(3, "3.6.18");
     let found = |configured: Desired| reported(&view(&before, configured, deny));
     for configured in
-        [running(4, "3.6.16"), running(2, "3.6.16"), running(3, "3.6.15"), running(3, "3.7.3")]
+        [running(4, "3.6.18"), running(2, "3.6.18"), running(3, "3.6.15"), running(3, "3.7.5")]
     {
         assert_eq!(found(configured), [format!("error: {NEEDS_ROLE}")]);
     }
@@ -264,7 +265,7 @@ fn a_recovery_from_quorum_loss_can_upgrade_in_the_same_apply() {
     };
     let without_bucket = "warning: Cluster k8s: a backup may be newer";
     assert_eq!(reported(&recover("3.5.21")), [without_bucket, ASSUMES_MEMBERS]);
-    let upgraded = recover("3.5.35");
+    let upgraded = recover("3.5.37");
     assert_eq!(reported(&upgraded), [without_bucket, ASSUMES_MEMBERS]);
     let refreshed = View { reported_unreachable: [key("2"), key("3")].into(), ..upgraded.clone() };
     assert_eq!(
@@ -273,7 +274,7 @@ fn a_recovery_from_quorum_loss_can_upgrade_in_the_same_apply() {
         "a recovery is not advised again"
     );
     let steps = Desired::forecast(&upgraded).steps;
-    assert_eq!(steps[0], "install etcd 3.5.35 on node 1");
+    assert_eq!(steps[0], "install etcd 3.5.37 on node 1");
     assert!(
         steps
             .last()

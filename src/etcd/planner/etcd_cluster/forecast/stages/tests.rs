@@ -38,38 +38,38 @@ fn later_hops(forecast: &UpdateForecast) -> String {
 
 #[test]
 fn a_later_upgrade_hop_is_planned_by_the_table() {
-    let before = running(3, "3.5.35");
-    let forecast = forecast(&before, running(3, "3.7.3"), observed(&before));
+    let before = running(3, "3.5.37");
+    let forecast = forecast(&before, running(3, "3.7.5"), observed(&before));
     expect![[r"
-        continue to etcd 3.7.3 once that restart has cleared all members' logs of v2 entries, which it cannot read
-        install etcd 3.7.3 on node 1
-        install etcd 3.7.3 on node 2
-        install etcd 3.7.3 on node 3
-        take a snapshot before changing to etcd 3.7.3, and store it on node 1
-        reconfigure and restart nodes 1, 2, 3 one at a time (the leader last) as etcd 3.7.3; the cluster keeps serving, unless another member fails"]]
+        continue to etcd 3.7.5 once that restart has cleared all members' logs of v2 entries, which it cannot read
+        install etcd 3.7.5 on node 1
+        install etcd 3.7.5 on node 2
+        install etcd 3.7.5 on node 3
+        take a snapshot before changing to etcd 3.7.5, and store it on node 1
+        reconfigure and restart nodes 1, 2, 3 one at a time (the leader last) as etcd 3.7.5; the cluster keeps serving, unless another member fails"]]
     .assert_eq(&later_hops(&forecast));
     assert_eq!(forecast.blocked, []);
 }
 
 #[test]
 fn a_later_downgrade_hop_enables_its_downgrade() {
-    let before = running(1, "3.7.3");
-    let forecast = forecast(&before, running(1, "3.5.35"), observed(&before));
+    let before = running(1, "3.7.5");
+    let forecast = forecast(&before, running(1, "3.5.37"), observed(&before));
     expect![[r"
-        continue to etcd 3.5.35 in the same way once all members run the previous version
-        install etcd 3.5.35 on node 1
-        take a snapshot before changing to etcd 3.5.35, and store it on node 1
+        continue to etcd 3.5.37 in the same way once all members run the previous version
+        install etcd 3.5.37 on node 1
+        take a snapshot before changing to etcd 3.5.37, and store it on node 1
         enable the downgrade to etcd 3.5
         write configuration and units on node 1
-        restart node 1 as etcd 3.5.35; the cluster is unavailable meanwhile
+        restart node 1 as etcd 3.5.37; the cluster is unavailable meanwhile
         wait until node 1 is healthy"]]
     .assert_eq(&later_hops(&forecast));
 }
 
 #[test]
 fn a_later_hop_repeats_no_repair_and_no_restore() {
-    let before = running(3, "3.5.35");
-    let clean = later_hops(&forecast(&before, running(3, "3.7.3"), observed(&before)));
+    let before = running(3, "3.5.37");
+    let clean = later_hops(&forecast(&before, running(3, "3.7.5"), observed(&before)));
     let faults: [fn(&Desired, &mut Observed); 3] = [
         |_, facts| stop(facts, "2"),
         |before, facts| lose_data(before, facts, "2"),
@@ -78,9 +78,9 @@ fn a_later_hop_repeats_no_repair_and_no_restore() {
     for fault in faults {
         let mut facts = observed(&before);
         fault(&before, &mut facts);
-        assert_eq!(later_hops(&forecast(&before, running(3, "3.7.3"), facts)), clean);
+        assert_eq!(later_hops(&forecast(&before, running(3, "3.7.5"), facts)), clean);
     }
-    let restoring = running(3, "3.7.3").with(|next| {
+    let restoring = running(3, "3.7.5").with(|next| {
         next.restore = Some(Restore {
             from: "latest".to_owned(),
             trigger: Some("now".to_owned()),
@@ -93,7 +93,7 @@ fn a_later_hop_repeats_no_repair_and_no_restore() {
 /// Fails if a new kind of finding is missing from the expected facts.
 #[test]
 fn the_expected_facts_plan_like_those_that_an_apply_leaves() {
-    let (before, last) = (running(3, "3.5.35"), running(3, "3.7.3"));
+    let (before, last) = (running(3, "3.5.37"), running(3, "3.7.5"));
     let hop = at_version(&last, &Version::new(3, 6, 16));
     let expected = forecast(&before, hop.clone(), observed(&before).without_leader()).facts;
     assert_eq!(
@@ -236,7 +236,7 @@ fn a_lost_member_is_replaced_after_the_others_have_reconnected() {
         set https://10.0.2.11:2380 as the peer URL of node 1
         set https://10.0.2.12:2380 as the peer URL of node 2
         prepare the host of node 3
-        install etcd 3.5.35 on node 3
+        install etcd 3.5.37 on node 3
         issue the peer certificate of node 3
         issue the server certificate of node 3
         issue the client certificate of node 3

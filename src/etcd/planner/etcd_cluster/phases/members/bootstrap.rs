@@ -75,7 +75,7 @@ pub(crate) fn close_journal(_: &ClusterState<'_>, plan: &mut Draft<'_>) {
 pub(crate) fn announce_creation(desired: &Desired) -> Vec<String> {
     let hosts: Vec<String> = desired.nodes.keys().map(|key| desired.label(key)).collect();
     let mut steps = vec![
-        format!("install etcd {} on {}", desired.version, hosts.join(", ")),
+        format!("install {} on {}", desired.describe_release(), hosts.join(", ")),
         format!(
             "issue peer, server and client certificates from {} for each member",
             desired.issuer.name

@@ -64,7 +64,10 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
 /// Whether a stopped member moves without being started first. A full disk may be the reason for
 /// the move.
 pub(crate) fn moves_instead_of_starting(state: &ClusterState<'_>, key: &NodeKey) -> bool {
-    !state.is_healthy(key) && state.is_on_other_disks(key) && may_relocate(state, key).is_ok()
+    !state.is_healthy(key)
+        && state.is_on_other_disks(key)
+        && !state.moves_by_rename(key)
+        && may_relocate(state, key).is_ok()
 }
 
 /// The ID of a member that may be removed. A move is not urgent, so all other members must be
@@ -178,7 +181,7 @@ mod tests {
         let of_member = data_mut(&mut facts, "1").clone();
         host_mut(&mut facts, "1").files.insert("/srv/wal".to_owned(), of_member);
         admit(&ClusterState::new(&moved(1), &facts), &mut diagnostics);
-        refuse(&desired(1), &moved(1), false, &mut diagnostics);
+        refuse(&desired(1), &ClusterState::new(&moved(1), &facts), false, &mut diagnostics);
         let places: Vec<_> =
             diagnostics.0.iter().map(|diagnostic| diagnostic.path.dotted()).collect();
         assert_eq!(places, ["wal_dir", "data_dir"]);

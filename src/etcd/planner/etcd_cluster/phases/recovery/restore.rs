@@ -438,11 +438,11 @@ mod tests {
         let desired = desired(3);
         assert_eq!(check_backup(&desired, &backup), None);
         assert_eq!(scope(&desired, &backup).as_deref(), Some("0123456789abcdef"));
-        let newer = backup::Manifest { etcd_version: "3.6.16".to_owned(), ..backup.clone() };
+        let newer = backup::Manifest { etcd_version: "3.6.18".to_owned(), ..backup.clone() };
         assert!(
-            check_backup(&desired, &newer).is_some_and(|refusal| refusal.cause.contains("3.6.16"))
+            check_backup(&desired, &newer).is_some_and(|refusal| refusal.cause.contains("3.6.18"))
         );
-        let newest = backup::Manifest { etcd_version: "3.7.3".to_owned(), ..backup.clone() };
+        let newest = backup::Manifest { etcd_version: "3.7.5".to_owned(), ..backup.clone() };
         let upgraded = configuration(Some("a")).with(|next| next.version = Version::new(3, 7, 3));
         let hint_from = |running| {
             let facts = observed(&desired.with(|next| next.version = running));

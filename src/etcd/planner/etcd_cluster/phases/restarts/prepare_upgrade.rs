@@ -61,7 +61,7 @@ pub fn v2_checks<'a>(state: &ClusterState<'a>) -> Vec<(&'a NodeKey, String)> {
 /// Takes a snapshot before the first member runs another version, unless a host already has one.
 fn pre_upgrade_snapshot(state: &ClusterState<'_>) -> Option<Step> {
     let desired = state.desired;
-    let kept = names::kept(&desired.name, &desired.version);
+    let kept = names::kept(desired.disks.home(), &desired.name, &desired.version);
     let mut nodes = state.nodes();
     let is_in_progress =
         nodes.clone().any(|key| state.version(key).as_ref() == Some(&desired.version));

@@ -149,5 +149,6 @@ fn restart(state: &ClusterState<'_>, key: &NodeKey) -> Step {
         tolerance: tolerance(state.desired),
         user: moves.then(|| state.desired.user.clone()),
         version: state.runs_other_version(key).then(|| state.desired.version.to_string()),
+        data_dir: state.moves_by_rename(key).then(|| state.desired.disks.data.clone()),
     }
 }

@@ -272,51 +272,51 @@ mod tests {
     #[test]
     fn each_minor_line_is_left_from_a_patch_that_the_next_one_accepts() {
         let of = |running, desired| path_of([running; 3], desired).expect("a version path");
-        assert_eq!(of("3.5.35", "3.5.35"), ["3.5.35"]);
-        assert_eq!(of("3.5.21", "3.5.35"), ["3.5.35"]);
-        assert_eq!(of("3.5.35", "3.5.33"), ["3.5.33"]);
-        assert_eq!(of("3.5.33", "3.6.16"), ["3.6.16"]);
-        assert_eq!(of("3.5.21", "3.7.3"), ["3.5.35", "3.6.16", "3.7.3"]);
-        assert_eq!(of("3.6.5", "3.7.3"), ["3.6.16", "3.7.3"]);
-        assert_eq!(of("3.6.16", "3.7.3"), ["3.6.16", "3.7.3"]);
-        assert_eq!(of("3.6.99", "3.7.3"), ["3.6.99", "3.7.3"]);
+        assert_eq!(of("3.5.37", "3.5.37"), ["3.5.37"]);
+        assert_eq!(of("3.5.21", "3.5.37"), ["3.5.37"]);
+        assert_eq!(of("3.5.37", "3.5.33"), ["3.5.33"]);
+        assert_eq!(of("3.5.33", "3.6.18"), ["3.6.18"]);
+        assert_eq!(of("3.5.21", "3.7.5"), ["3.5.37", "3.6.18", "3.7.5"]);
+        assert_eq!(of("3.6.5", "3.7.5"), ["3.6.18", "3.7.5"]);
+        assert_eq!(of("3.6.18", "3.7.5"), ["3.6.18", "3.7.5"]);
+        assert_eq!(of("3.6.99", "3.7.5"), ["3.6.99", "3.7.5"]);
     }
 
     #[test]
     fn an_interrupted_upgrade_resumes_from_the_oldest_member() {
-        let of = |running| path_of(running, "3.7.3").expect("a version path");
-        assert_eq!(of(["3.5.35", "3.5.21", "3.5.35"]), ["3.5.35", "3.6.16", "3.7.3"]);
-        assert_eq!(of(["3.6.16", "3.5.35", "3.5.35"]), ["3.6.16", "3.7.3"]);
-        assert_eq!(of(["3.6.16", "3.7.3", "3.6.16"]), ["3.7.3"]);
+        let of = |running| path_of(running, "3.7.5").expect("a version path");
+        assert_eq!(of(["3.5.37", "3.5.21", "3.5.37"]), ["3.5.37", "3.6.18", "3.7.5"]);
+        assert_eq!(of(["3.6.18", "3.5.37", "3.5.37"]), ["3.6.18", "3.7.5"]);
+        assert_eq!(of(["3.6.18", "3.7.5", "3.6.18"]), ["3.7.5"]);
         // While one member still runs the old version, the others may return to it.
-        let back = path_of(["3.6.16", "3.5.35", "3.5.35"], "3.5.35");
-        assert_eq!(back, Ok(vec!["3.5.35".to_owned()]));
+        let back = path_of(["3.6.18", "3.5.37", "3.5.37"], "3.5.37");
+        assert_eq!(back, Ok(vec!["3.5.37".to_owned()]));
     }
 
     #[test]
     fn a_downgrade_passes_through_each_minor_version() {
         let of = |running, desired| path_of(running, desired).expect("a version path");
-        assert_eq!(of(["3.7.3"; 3], "3.6.14"), ["3.6.14"]);
-        assert_eq!(of(["3.7.3"; 3], "3.6.5"), ["3.6.16", "3.6.5"]);
-        assert_eq!(of(["3.6.16"; 3], "3.5.21"), ["3.5.35", "3.5.21"]);
-        assert_eq!(of(["3.6.16"; 3], "3.6.5"), ["3.6.5"]);
-        assert_eq!(of(["3.7.3"; 3], "3.5.35"), ["3.6.16", "3.5.35"]);
-        assert_eq!(of(["3.6.16", "3.7.3", "3.7.3"], "3.5.35"), ["3.6.16", "3.5.35"]);
+        assert_eq!(of(["3.7.5"; 3], "3.6.14"), ["3.6.14"]);
+        assert_eq!(of(["3.7.5"; 3], "3.6.5"), ["3.6.18", "3.6.5"]);
+        assert_eq!(of(["3.6.18"; 3], "3.5.21"), ["3.5.37", "3.5.21"]);
+        assert_eq!(of(["3.6.18"; 3], "3.6.5"), ["3.6.5"]);
+        assert_eq!(of(["3.7.5"; 3], "3.5.37"), ["3.6.18", "3.5.37"]);
+        assert_eq!(of(["3.6.18", "3.7.5", "3.7.5"], "3.5.37"), ["3.6.18", "3.5.37"]);
     }
 
     #[test]
     fn a_missing_member_rejoins_before_a_downgrade() {
-        let configured = at_version(&desired(3), &version("3.6.16"));
-        let mut facts = observed(&at_version(&desired(3), &version("3.7.3")));
+        let configured = at_version(&desired(3), &version("3.6.18"));
+        let mut facts = observed(&at_version(&desired(3), &version("3.7.5")));
         silence(&mut facts, "3");
-        let both = vec![version("3.7.3"), version("3.6.16")];
+        let both = vec![version("3.7.5"), version("3.6.18")];
         assert_eq!(version_path(&ClusterState::new(&configured, &facts)), Ok(both));
     }
 
     #[test]
     fn the_downgrade_is_enabled_before_the_first_restart() {
-        let configured = at_version(&desired(3), &version("3.6.16"));
-        let mut facts = observed(&at_version(&desired(3), &version("3.7.3")));
+        let configured = at_version(&desired(3), &version("3.6.18"));
+        let mut facts = observed(&at_version(&desired(3), &version("3.7.5")));
         let set_versions = |facts: &mut Observed, cluster: &str, target: &str| {
             for node in ["1", "2", "3"] {
                 let etcd = etcd_mut(facts, node);
@@ -337,24 +337,24 @@ mod tests {
         assert_eq!(sentence_for(&configured, &facts), None);
         // The configuration returns to the newer version partway through.
         let again = "cancel the downgrade and return to the storage version of etcd 3.7";
-        let former = at_version(&desired(3), &version("3.7.3"));
+        let former = at_version(&desired(3), &version("3.7.5"));
         assert_eq!(sentence_for(&former, &facts).as_deref(), Some(again));
     }
 
     #[test]
     fn a_first_member_that_fails_to_start_is_rolled_back() {
-        let configured = at_version(&desired(3), &version("3.6.16"));
-        let mut facts = observed(&at_version(&desired(3), &version("3.5.35")));
+        let configured = at_version(&desired(3), &version("3.6.18"));
+        let mut facts = observed(&at_version(&desired(3), &version("3.5.37")));
         assert_eq!(rollback_version(&ClusterState::new(&configured, &facts)), None);
         let first = host(&configured, &key("1"));
         *host_mut(&mut facts, "1") = first;
         silence(&mut facts, "1");
         assert_eq!(
             rollback_version(&ClusterState::new(&configured, &facts)),
-            Some(version("3.5.35"))
+            Some(version("3.5.37"))
         );
         // If a second member already runs the new version, the version is not the cause.
-        etcd_mut(&mut facts, "2").version = "3.6.16".to_owned();
+        etcd_mut(&mut facts, "2").version = "3.6.18".to_owned();
         assert_eq!(rollback_version(&ClusterState::new(&configured, &facts)), None);
     }
 
@@ -364,8 +364,8 @@ mod tests {
             let configured = at_version(&desired(3), &version(configured));
             at_version(&configured, &version(between)).options.number("snapshot-count")
         };
-        assert_eq!(count("3.7.3", "3.6.16"), 1);
-        for (configured, between) in [("3.7.3", "3.7.3"), ("3.7.3", "3.5.35"), ("3.6.16", "3.6.16")]
+        assert_eq!(count("3.7.5", "3.6.18"), 1);
+        for (configured, between) in [("3.7.5", "3.7.5"), ("3.7.5", "3.5.37"), ("3.6.18", "3.6.18")]
         {
             assert_eq!(count(configured, between), 10_000, "{between} on the way to {configured}");
         }
@@ -373,7 +373,7 @@ mod tests {
 
     #[test]
     fn the_minor_version_does_not_change_while_a_host_is_unreachable() {
-        let configured = at_version(&desired(3), &version("3.6.16"));
+        let configured = at_version(&desired(3), &version("3.6.18"));
         let mut facts = observed(&desired(3));
         assert!(version_path(&ClusterState::new(&configured, &facts)).is_ok());
         lose(&mut facts, "2");
@@ -389,7 +389,7 @@ mod tests {
     #[test]
     fn members_are_restarted_one_at_a_time_after_a_snapshot() {
         let former = at_version(&desired(3), &version("3.5.33"));
-        let configured = at_version(&desired(3), &version("3.5.35"));
+        let configured = at_version(&desired(3), &version("3.5.37"));
         let steps = |facts: &Observed| {
             let steps = plan(&configured, facts).steps;
             steps.iter().map(ToString::to_string).collect::<Vec<_>>()
@@ -397,13 +397,13 @@ mod tests {
         let mut facts = observed(&former);
         let all = steps(&facts);
         let (installs, rest) = all.split_at(3);
-        assert_eq!(installs[0], "install etcd 3.5.35 on node 1");
+        assert_eq!(installs[0], "install etcd 3.5.37 on node 1");
         assert_eq!(
             rest[0],
-            "take a snapshot before changing to etcd 3.5.35, and store it on node 1"
+            "take a snapshot before changing to etcd 3.5.37, and store it on node 1"
         );
         let restart =
-            "restart node 2 as etcd 3.5.35; the cluster keeps serving, unless another member fails";
+            "restart node 2 as etcd 3.5.37; the cluster keeps serving, unless another member fails";
         let written =
             rest.iter().position(|step| step == "write configuration and units on node 2");
         assert_eq!(rest.iter().position(|step| step == restart), written.map(|at| at + 1));
@@ -422,9 +422,9 @@ mod tests {
         let path_of = |configured| {
             version_path(&ClusterState::new(&at_version(&desired(1), &version(configured)), &facts))
         };
-        assert_eq!(path_of("3.6.16"), Ok(["3.5.33", "3.6.16"].map(version).to_vec()));
+        assert_eq!(path_of("3.6.18"), Ok(["3.5.33", "3.6.18"].map(version).to_vec()));
         // Another patch release reads the same data, and may be what lets the member start.
-        assert_eq!(path_of("3.5.35"), Ok(vec![version("3.5.35")]));
+        assert_eq!(path_of("3.5.37"), Ok(vec![version("3.5.37")]));
     }
 
     #[test]
@@ -438,25 +438,25 @@ mod tests {
             let configured = at(configured).with(|next| next.change = change);
             version_path(&ClusterState::new(&configured, &facts))
         };
-        let mut path = ["3.5.35", "3.6.16", "3.7.3"].map(version).to_vec();
-        assert_eq!(path_of("3.5.35", "3.5.35", "3.7.3"), Ok(path.clone()));
+        let mut path = ["3.5.37", "3.6.18", "3.7.5"].map(version).to_vec();
+        assert_eq!(path_of("3.5.37", "3.5.37", "3.7.5"), Ok(path.clone()));
         path.reverse();
-        assert_eq!(path_of("3.7.3", "3.7.3", "3.5.35"), Ok(path));
+        assert_eq!(path_of("3.7.5", "3.7.5", "3.5.37"), Ok(path));
         // A downgrade failed before its first restart, and was reverted.
-        let upgrade = ["3.6.16", "3.7.3"].map(version).to_vec();
-        assert_eq!(path_of("3.5.35", "3.6.16", "3.7.3"), Ok(upgrade));
-        assert_eq!(path_of("3.6.16", "3.7.3", "3.7.3"), Ok(vec![version("3.7.3")]));
+        let upgrade = ["3.6.18", "3.7.5"].map(version).to_vec();
+        assert_eq!(path_of("3.5.37", "3.6.18", "3.7.5"), Ok(upgrade));
+        assert_eq!(path_of("3.6.18", "3.7.5", "3.7.5"), Ok(vec![version("3.7.5")]));
     }
 
     #[test]
     fn a_unit_without_data_does_not_determine_the_storage_version() {
-        let configured = at_version(&desired(3), &version("3.6.16"));
-        let mut facts = observed(&at_version(&desired(3), &version("3.7.3")));
+        let configured = at_version(&desired(3), &version("3.6.18"));
+        let mut facts = observed(&at_version(&desired(3), &version("3.7.5")));
         *host_mut(&mut facts, "3") = host(&configured, &key("3"));
         lose_data(&configured, &mut facts, "3");
         assert_eq!(
             version_path(&ClusterState::new(&configured, &facts)),
-            Ok(["3.7.3", "3.6.16"].map(version).to_vec())
+            Ok(["3.7.5", "3.6.18"].map(version).to_vec())
         );
     }
 }

@@ -88,6 +88,7 @@ fn restore_version(progress: &Progress<'_>, state: &ClusterState<'_>) -> Result<
             tolerance: tolerance(&desired),
             user: None,
             version,
+            data_dir: None,
         })
     });
     let rollback = Some(restarts.filter_map(|step| step.grant()).collect());

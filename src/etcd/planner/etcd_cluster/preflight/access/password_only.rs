@@ -17,7 +17,26 @@ use crate::{
     name::NodeKey,
     observation::facts::Authentication,
     problem::{Problem, ProblemKind},
+    release::version,
 };
+
+fn refuse_vulnerable_version(desired: &Desired, diagnostics: &mut Diagnostics) {
+    let running = &desired.version;
+    let Some(line) = version::line(running).filter(|line| running.patch < line.floor) else {
+        return;
+    };
+    diagnostics
+        .error(
+            ATTRIBUTE,
+            format!("{SETTING} requires etcd 3.{}.{} or later", line.minor, line.floor),
+            format!(
+                "Anyone who can reach the client port could exploit the vulnerabilities of etcd \
+                 {running}: {}.",
+                line.advisories
+            ),
+        )
+        .hint(format!("Upgrade to {} first.", line.newest_version()));
+}
 
 /// Refuses a creation or a change that could open the client port of a cluster without
 /// authentication.
@@ -38,6 +57,14 @@ pub(crate) fn check(view: &View, state: &ClusterState<'_>, diagnostics: &mut Dia
     }
     if !desired.is_password_only {
         return;
+    }
+    // A cluster that runs like this already, or is being recovered, must not be blocked.
+    let is_exposed_already = match before {
+        Some(before) => before.is_password_only && before.version <= desired.version,
+        None => !desired.id.is_empty(),
+    };
+    if !is_exposed_already {
+        refuse_vulnerable_version(desired, diagnostics);
     }
     if let Some(Diagnostic { cause: why, hint, .. }) = refusal(before, state) {
         diagnostics

@@ -11,10 +11,7 @@ use crate::{
         spec::config::Config,
         state::{
             cluster::ClusterState,
-            old_cluster::{
-                attribute_in_default_data_dir, has_joined, join_obstacle, may_have_old_members,
-                may_mix_versions,
-            },
+            old_cluster::{has_joined, join_obstacle, may_have_old_members, may_mix_versions},
         },
     },
 };
@@ -107,18 +104,23 @@ fn check_directories(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
         let Some(path) = paths.find(|path| host.files.contains_key(path)) else {
             continue;
         };
-        if let Some(attribute) = attribute_in_default_data_dir(state.desired) {
+        if let Some(attribute) = state.desired.disks.attribute_in_conventional_home() {
             diagnostics
                 .error(
                     attribute,
-                    format!("{} on {} holds another member's data", names::HOME, node.host),
+                    format!(
+                        "{} on {} holds another member's data",
+                        names::CONVENTIONAL_HOME,
+                        node.host
+                    ),
                     format!(
                         "{path} exists. Cleaning up that member, for example with `kubeadm \
                          reset`, would also delete the data of the new one. Nothing was changed."
                     ),
                 )
                 .hint(format!(
-                    "Set {attribute} to a directory outside it, such as \"/var/lib/etcd-members\"."
+                    "Set {attribute} to a directory outside it, such as \"{}\".",
+                    names::HOME
                 ));
         }
     }

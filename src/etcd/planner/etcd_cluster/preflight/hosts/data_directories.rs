@@ -1,34 +1,37 @@
 //! Checks of `data_dir`, `wal_dir` and the other configurable directories.
 
+use std::path::Path;
+
 use model::{Diagnostics, Severity};
 
 use crate::{
     config::node::NODES,
     etcd_cluster::{
         change::Desired,
-        names::HOME,
+        names::{CONVENTIONAL_HOME, HOME},
         phases::members::move_data::MIN_MEMBERS_TO_MOVE,
-        spec::config::Config,
-        state::{cluster::ClusterState, old_cluster::attribute_in_default_data_dir},
+        spec::{Disks, Trust, config::Config},
+        state::{cluster::ClusterState, upgrade},
     },
-    host::{
-        debian_package::{self, SAFE_DATA_DIR},
-        disk_space,
-    },
+    host::disk_space,
+    name::NodeKey,
     observation::facts::{FileFact, FileKind},
 };
 
 /// Refuses a change of directories that is impossible or is combined with another change.
 pub(crate) fn refuse(
     before: &Desired,
-    desired: &Desired,
+    state: &ClusterState<'_>,
     connection_changed: bool,
     diagnostics: &mut Diagnostics,
 ) {
+    let desired = state.desired;
     if before.disks == desired.disks {
         return;
     }
-    if desired.nodes.len() < MIN_MEMBERS_TO_MOVE {
+    let is_rename = before.disks.in_other_home().as_ref() == Some(&desired.disks)
+        && state.nodes().all(|key| !state.is_on_other_disks(key) || state.moves_by_rename(key));
+    if !is_rename && desired.nodes.len() < MIN_MEMBERS_TO_MOVE {
         let attribute = if before.disks.data == desired.disks.data {
             Config::WAL_DIR
         } else {
@@ -46,8 +49,12 @@ pub(crate) fn refuse(
                  directories.",
             );
     }
+    let is_other_line = before.version.minor != desired.version.minor;
     let others = [
-        (Config::VERSION, before.version != desired.version),
+        (
+            Config::VERSION,
+            if is_rename { is_other_line } else { before.version != desired.version },
+        ),
         (NODES, connection_changed || before.nodes != desired.nodes),
         (Config::ISSUER, before.issuer.name != desired.issuer.name),
         (Config::TAKE_OVER, before.trust != desired.trust),
@@ -70,12 +77,12 @@ pub(crate) fn admit(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
         };
         let is_new =
             (host.owner.is_none() || state.origin(key).is_some()) && !desired.disks.is_default();
-        if !is_new && !state.is_on_other_disks(key) {
+        if !is_new && (!state.is_on_other_disks(key) || state.moves_by_rename(key)) {
             continue;
         }
         let database = state.member(key).map_or(0, |etcd| etcd.database_size_bytes);
         for ((attribute, path), bytes) in desired.disks.by_attribute().zip([database, 0]) {
-            let needs = [(path, disk_space::DATA.1.saturating_add(bytes))];
+            let needs = [(path, disk_space::DATA_BYTES.saturating_add(bytes))];
             disk_space::check(&node.host, host, &needs, &attribute.into(), diagnostics);
         }
         for (attribute, path) in desired.disks.ancestors() {
@@ -100,34 +107,51 @@ pub(crate) fn admit(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     }
 }
 
-/// Warns about data in the directory of Debian's package. Only the user can move it.
-pub(crate) fn warn_of_package(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
+/// Refuses the default `data_dir` for a new cluster whose hosts have a disk or its earlier data in
+/// the conventional directory. Its members would start empty, and on another disk.
+pub(crate) fn require_choice(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
-    let nodes =
-        desired.nodes.iter().filter(|(key, _)| state.host(key).is_some_and(debian_package::is_on));
-    let hosts: Vec<&str> = nodes.map(|(_, node)| node.host.as_str()).collect();
-    if hosts.is_empty() {
+    if !desired.id.is_empty() || desired.disks.data != HOME {
         return;
     }
-    let Some(attribute) = attribute_in_default_data_dir(desired) else { return };
-    diagnostics
-        .warning(
-            attribute,
-            format!(
-                "Cluster {}: a purge of the package etcd-server would delete its data",
-                desired.name
-            ),
-            format!(
-                "That package owns {HOME} on {}. `apt purge etcd-server` deletes everything in it, \
-                 and an upgrade of the package stops the members until the next apply.",
-                hosts.join(", ")
-            ),
-        )
-        .hint(format!(
-            "Set {attribute} to a directory outside it, such as \"{SAFE_DATA_DIR}\". If {HOME} is \
-             a mount, or an existing cluster has fewer than {MIN_MEMBERS_TO_MOVE} members, follow \
-             \"Remove Debian's package\" in the guide \"Take over an existing cluster\" instead."
-        ));
+    let conventional = Disks::default();
+    let reason = |key: &NodeKey| {
+        let host = state.host(key)?;
+        let data = conventional.paths(&desired.name, key).data;
+        let mount = host.mounts.get(&data).map(|mount| &mount.point);
+        let label = desired.label(key);
+        if let Some(point) = mount.filter(|point| !Path::new(HOME).starts_with(point)) {
+            return Some(format!("A disk is mounted at {point} on {label}"));
+        }
+        // A takeover moves that data.
+        let has_data = desired.trust != Trust::PreviousTool
+            && host.files.get(&data).is_some_and(|file| file.populated && file.owner.is_empty());
+        has_data.then(|| format!("{data} on {label} holds the data of an earlier member"))
+    };
+    if let Some(reason) = state.nodes().find_map(reason) {
+        diagnostics
+            .error(
+                Config::DATA_DIR,
+                format!("Cluster {} needs an explicit data_dir", desired.name),
+                format!("{reason}, but the default is {HOME}. Nothing was changed."),
+            )
+            .hint(format!(
+                "Set data_dir = \"{CONVENTIONAL_HOME}\" to use it, or data_dir = \"{HOME}\" to \
+                 leave it alone."
+            ));
+    }
+}
+
+/// Warns about a new cluster whose data another program would delete.
+pub(crate) fn warn_of_hazard(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
+    let attribute = state.desired.disks.attribute_in_conventional_home();
+    if let Some((attribute, hazard)) = attribute.zip(upgrade::hazard(state)) {
+        let summary =
+            format!("Cluster {}: another program can delete its data", state.desired.name);
+        diagnostics
+            .warning(attribute, summary, format!("{hazard}."))
+            .hint(format!("Set {attribute} to a directory outside it, such as \"{HOME}\"."));
+    }
 }
 
 /// Whether only root can write to a directory, and all users can traverse it. Unlike

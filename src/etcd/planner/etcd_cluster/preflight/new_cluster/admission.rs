@@ -69,7 +69,7 @@ pub(crate) fn admit(state: &ClusterState<'_>, id: Option<&str>, diagnostics: &mu
         disk_space::check(
             &node.host,
             host,
-            &[disk_space::BINARIES, disk_space::DATA],
+            &[disk_space::BINARIES, (desired.disks.home(), disk_space::DATA_BYTES)],
             &place,
             diagnostics,
         );

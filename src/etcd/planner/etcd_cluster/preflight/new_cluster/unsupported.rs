@@ -38,7 +38,7 @@ pub(crate) fn check_settings(view: &View, _: &ClusterState<'_>, diagnostics: &mu
             )
             .hint(format!(
                 "Keep take_over, set version = \"{}\" and apply. Then remove take_over.",
-                version::default_version()
+                version::LINES[0].newest_version()
             ));
     }
     let faults = faults(desired).0;
@@ -91,7 +91,7 @@ fn faults(desired: &Desired) -> Diagnostics {
         faults.0.retain(|fault| fault.path != OptionsConfig::EXTRA_OPTIONS.key(GATEWAY));
     }
     if desired.version < FIRST_WITH_HOSTNAME_LIST {
-        let newest = version::default_version();
+        let newest = version::LINES[0].newest_version();
         faults
             .error(
                 Config::VERSION,

@@ -34,19 +34,19 @@ fn version(version: &str) -> Config {
 #[test]
 fn renders_3_5() {
     let golden = expect_file!["../golden/3.5.txt"];
-    check(&version("3.5.35"), InitialState::Existing, &golden);
+    check(&version("3.5.37"), InitialState::Existing, &golden);
 }
 
 #[test]
 fn renders_3_6() {
     let golden = expect_file!["../golden/3.6.txt"];
-    check(&version("3.6.16"), InitialState::Existing, &golden);
+    check(&version("3.6.18"), InitialState::Existing, &golden);
 }
 
 #[test]
 fn renders_3_7() {
     let golden = expect_file!["../golden/3.7.txt"];
-    check(&version("3.7.3"), InitialState::Existing, &golden);
+    check(&version("3.7.5"), InitialState::Existing, &golden);
 }
 
 #[test]
@@ -78,7 +78,7 @@ fn renders_ipv6_names_and_every_option() {
                 .collect(),
             ..Common::default()
         },
-        version: "3.5.35".into(),
+        version: "3.5.37".into(),
 
         client_port: 12379.into(),
         peer_port: 12380.into(),

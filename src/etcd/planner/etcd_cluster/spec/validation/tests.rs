@@ -23,7 +23,7 @@ fn reported(config: &Config) -> Vec<String> {
 fn applies_defaults() {
     assert_eq!(reported(&config(3)), Vec::<String>::new());
     let desired = desired(3);
-    assert_eq!(desired.version, version::default_version());
+    assert_eq!(desired.version, version::latest_version());
     assert_eq!((desired.client_port, desired.peer_port), (2379, 2380));
     assert_eq!(desired.metrics_port, None);
     assert_eq!(desired.options, Options::default());
@@ -77,17 +77,17 @@ fn two_nodes_need_two_addresses() {
 #[test]
 fn validates_the_version() {
     let version = |text: &str| check(|config| config.version = text.into());
-    for good in ["3.5.35", "3.6.16", "3.7.3"] {
+    for good in ["3.5.37", "3.6.18", "3.7.5"] {
         assert_eq!(version(good), Vec::<String>::new(), "{good}");
     }
     for (bad, meant) in [
-        ("", "3.5.35"),
-        ("latest", "3.5.35"),
-        ("3.6", "3.6.16"),
-        ("3.5.35 ", "3.5.35"),
+        ("", "3.5.37"),
+        ("latest", "3.5.37"),
+        ("3.6", "3.6.18"),
+        ("3.5.37 ", "3.5.37"),
         ("v3.5.34", "3.5.34"),
         ("3.5.34-0", "3.5.34"),
-        ("3.6.16-1+deb12", "3.6.16"),
+        ("3.6.18-1+deb12", "3.6.18"),
     ] {
         assert_eq!(version(bad), ["error version: Invalid version"], "{bad}");
         let mut config = config(3);

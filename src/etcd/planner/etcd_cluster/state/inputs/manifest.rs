@@ -1,8 +1,11 @@
 //! The record about its member that an apply stores in each host's ledger.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+};
 
-use formats::etcd::identity::ClusterIdentity;
+use formats::etcd::{identity::ClusterIdentity, member::cluster_of};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -14,7 +17,7 @@ use crate::{
     },
     lifecycle::leave,
     name::{Name, NodeKey},
-    observation::facts::HostFacts,
+    observation::facts::{FileKind, HostFacts},
 };
 
 /// The cluster as this host last knew it.
@@ -71,7 +74,7 @@ pub struct Manifest {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,
     /// The member's data directories.
-    #[serde(default, skip_serializing_if = "Disks::is_default")]
+    #[serde(default, skip_serializing_if = "Disks::is_conventional")]
     pub disks: Disks,
     /// `origin` after the takeover, used to recreate lost copies of its certificates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -207,7 +210,29 @@ impl Manifest {
 
     /// The manifest on a host.
     pub(crate) fn on(host: &HostFacts) -> Option<Self> {
-        Self::parse(&host.owner.as_ref()?.manifest)
+        let mut manifest = Self::parse(&host.owner.as_ref()?.manifest)?;
+        if let Some(disks) = manifest.renamed_disks(host) {
+            manifest.disks = disks;
+        }
+        Some(manifest)
+    }
+
+    /// Where the data is if an apply has renamed its directory, and was interrupted before it
+    /// recorded that. The data would otherwise count as lost.
+    fn renamed_disks(&self, host: &HostFacts) -> Option<Disks> {
+        let other = self.disks.in_other_home()?;
+        let is_in_other = |path: &str| Path::new(path).parent() == Some(Path::new(&other.data));
+        let mut directories = host
+            .files
+            .iter()
+            .filter(|(path, file)| file.kind == FileKind::Directory && is_in_other(path));
+        let cluster = &directories.find_map(|(_, directory)| cluster_of(&directory.owner))?;
+        let paths = other.paths(cluster, &self.node);
+        let is_renamed = host.files.get(&paths.data).is_some_and(|file| !file.owner.is_empty())
+            && paths.missing(host).is_none()
+            && !host.files.contains_key(&self.disks.paths(cluster, &self.node).data)
+            && other.allows_rename(cluster, &self.node, host);
+        is_renamed.then_some(other)
     }
 
     /// Serializes the manifest.

@@ -15,7 +15,7 @@ use crate::{
     },
     name::NodeKey,
     observation::{
-        facts::{EtcdFact, Fact, MemberFact, PortConflict},
+        facts::{EtcdFact, Fact, FileKind, MemberFact, PortConflict},
         observed::Observed,
     },
 };
@@ -54,6 +54,16 @@ impl Observed {
     /// Whether a member's data is not in the configured directories.
     pub fn is_on_other_disks(&self, desired: &Desired, key: &NodeKey) -> bool {
         self.host(key).is_some_and(|host| disks_on(desired, host) != desired.disks)
+    }
+
+    /// Whether a member's data reaches the configured directories by a rename.
+    pub fn moves_by_rename(&self, desired: &Desired, key: &NodeKey) -> bool {
+        self.host(key).is_some_and(|host| {
+            let target = host.files.get(&desired.paths(key).data);
+            Some(disks_on(desired, host)) == desired.disks.in_other_home()
+                && desired.disks.allows_rename(&desired.name, key, host)
+                && target.is_none_or(|file| file.kind == FileKind::Directory && !file.populated)
+        })
     }
 
     /// The configuration with the directories that a node's member currently uses.

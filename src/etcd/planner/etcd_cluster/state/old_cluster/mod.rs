@@ -5,19 +5,14 @@ mod admission;
 
 pub(crate) use admission::join_obstacle;
 use formats::etcd::{etcd_request::Minor, quorum::Quorum};
-use model::AttributeName;
 
 use crate::{
-    etcd_cluster::{
-        change::Desired,
-        names,
-        state::{
-            cluster::ClusterState,
-            inputs::membership::{Standing, label},
-        },
+    etcd_cluster::state::{
+        cluster::ClusterState,
+        inputs::membership::{Standing, label},
     },
     name::NodeKey,
-    observation::{facts::HostFacts, observed::Observed},
+    observation::observed::Observed,
 };
 
 /// Whether the old members must be queried: a migration is in progress, and they are not known to
@@ -39,21 +34,6 @@ pub(crate) fn has_joined(state: &ClusterState<'_>) -> bool {
     let nodes = state.desired.nodes.len();
     let voters = state.nodes().filter(is_voter).count();
     voters == nodes || (is_removal_started(state) && Quorum::of(nodes).is_met_by(voters))
-}
-
-/// Whether the default `data_dir` on a host is left as it is, because an old member may use it and
-/// no new one does. Some releases of 3.4 do not start unless their data directory has the mode
-/// 0700.
-pub(crate) fn old_member_uses_default_data_dir(desired: &Desired, host: &HostFacts) -> bool {
-    let is_unmanaged = host.files.get(names::HOME).is_some_and(|home| !home.is_created);
-    desired.migration.joins() && is_unmanaged && attribute_in_default_data_dir(desired).is_none()
-}
-
-/// The first of `data_dir` and `wal_dir` that is in the default `data_dir`.
-pub(crate) fn attribute_in_default_data_dir(desired: &Desired) -> Option<AttributeName> {
-    let is_inside = |path: &str| format!("{path}/").starts_with(&format!("{}/", names::HOME));
-    let mut disks = desired.disks.by_attribute();
-    disks.find(|(_, path)| is_inside(path)).map(|(attribute, _)| attribute)
 }
 
 /// A healthy old member that can receive membership requests.

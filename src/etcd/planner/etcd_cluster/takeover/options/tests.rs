@@ -20,7 +20,7 @@ fn file(text: &str) -> String {
     })
 }
 
-/// etcd 3.5.35 logs this quota for each spelling.
+/// etcd 3.5.37 logs this quota for each spelling.
 #[test]
 fn reads_a_number_in_every_spelling_of_etcd() {
     for text in [

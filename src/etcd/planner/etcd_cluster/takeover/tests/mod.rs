@@ -120,11 +120,11 @@ fn members_are_prepared_and_then_taken_over_one_at_a_time() {
     let mut observed = previous_tool(&desired);
     expect![[r#"
         copy the certificates of etcd-k8s-1.service on node 1
-        install etcd 3.5.35 on node 1
+        install etcd 3.5.37 on node 1
         copy the certificates of etcd-k8s-2.service on node 2
-        install etcd 3.5.35 on node 2
+        install etcd 3.5.37 on node 2
         copy the certificates of etcd-k8s-3.service on node 3
-        install etcd 3.5.35 on node 3
+        install etcd 3.5.37 on node 3
         take over node 2 from etcd-k8s-2.service with one restart; the cluster keeps serving, unless another member fails
         wait until node 2 is healthy
         take over node 3 from etcd-k8s-3.service with one restart; the cluster keeps serving, unless another member fails

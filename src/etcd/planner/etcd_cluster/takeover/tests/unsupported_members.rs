@@ -125,8 +125,8 @@ fn refuses_unsupported_members_with_a_hint() {
         runs("3.6.9"),
         &expect![[r#"
             The etcd member on 10.0.1.11 cannot be taken over
-            For node "1", the member runs etcd 3.6.9, but version is 3.5.35. Nothing was changed.
-            Hint: Set version = "3.6.16". You can change the minor version after the takeover.
+            For node "1", the member runs etcd 3.6.9, but version is 3.5.37. Nothing was changed.
+            Hint: Set version = "3.6.18". You can change the minor version after the takeover.
         "#]],
     );
     refused(

@@ -45,6 +45,7 @@ impl ClusterWork<'_> {
                 unit: names::unit(&desired.name, &key),
                 now_ms: observed.host(&key).map_or(0, |host| host.now_ms),
                 is_unmanaged: true,
+                ..SetDataAsideRequest::default()
             };
             let moved =
                 self.hosts.call(&key, "SetDataAside", rpc!(set_data_aside, request)).await?;

@@ -38,7 +38,7 @@ impl ClusterWork<'_> {
         let moved_to = self.replace_data(key, true, &mark).await?;
         self.ensure(key, vec![cluster::render::kept_rules(self.desired, key, None)]).await?;
         self.report(&mark, prepared.as_ref(), Some(&moved_to));
-        self.restart(key, false).await?;
+        self.restart(key, false, false).await?;
         self.await_healthy(std::slice::from_ref(key)).await?;
         self.record_restore(key, &mark, true).await?;
         // This writes the marker that stops the lost members. After a failure, the next timer does.

@@ -404,7 +404,7 @@ fn a_wiped_host_is_prepared_first() {
         wiped,
         &expect![[r#"
             prepare the host of node 3
-            install etcd 3.5.35 on node 3
+            install etcd 3.5.37 on node 3
             issue the peer certificate of node 3
             issue the server certificate of node 3
             issue the client certificate of node 3

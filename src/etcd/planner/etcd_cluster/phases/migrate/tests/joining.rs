@@ -19,7 +19,7 @@ fn members_join_one_at_a_time_and_the_plan_stops_for_the_clients() {
     text += &planned(&desired, &prepared(false));
     assert!(text.ends_with(&planned(&desired, &prepared(true))));
     expect![[r#"
-        install etcd 3.5.35 on node 1 (10.0.1.11), node 2 (10.0.1.12), node 3 (10.0.1.13)
+        install etcd 3.5.37 on node 1 (10.0.1.11), node 2 (10.0.1.12), node 3 (10.0.1.13)
         issue peer, server and client certificates from main for each member
         check the running cluster at https://10.0.2.1:2379, https://10.0.2.2:2379, https://10.0.2.3:2379
         add each node as a learner and promote it, one at a time; failures tolerated: 1 of 3, then 1 of 4, then 2 of 5, then 2 of 6
@@ -47,7 +47,7 @@ fn an_unsuitable_cluster_is_not_joined() {
     let edits: [fn(&mut EtcdFact); 8] = [
         |etcd| *etcd = EtcdFact { error: "unknown issuer".to_owned(), ..EtcdFact::default() },
         |etcd| etcd.version = "3.3.27".to_owned(),
-        |etcd| etcd.version = "3.6.16".to_owned(),
+        |etcd| etcd.version = "3.6.18".to_owned(),
         |etcd| etcd.permission = CheckResult::Failed("permission denied".to_owned()),
         |etcd| etcd.alarms = vec![(1, Alarm::NoSpace)],
         |etcd| etcd.database_size_bytes = 3 << 30,
@@ -65,7 +65,7 @@ fn an_unsuitable_cluster_is_not_joined() {
     expect![[r#"
         blocked: the old cluster cannot be joined: node 1 (10.0.1.11) cannot query https://10.0.2.2:2379: unknown issuer. Check the URL and the firewall, and that issuer signs with the CA of the old members
         blocked: the old cluster cannot be joined: the member at https://10.0.2.2:2379 runs etcd 3.3.27, but learners need at least 3.4. Upgrade the old members first, or restore a snapshot into a new cluster (see "Migrate with a snapshot" in the guide "Take over an existing cluster")
-        blocked: the old cluster cannot be joined: the member at https://10.0.2.1:2379 runs etcd 3.5.35, but the member at https://10.0.2.2:2379 runs etcd 3.6.16. Bring the old members to one minor version first
+        blocked: the old cluster cannot be joined: the member at https://10.0.2.1:2379 runs etcd 3.5.37, but the member at https://10.0.2.2:2379 runs etcd 3.6.18. Bring the old members to one minor version first
         blocked: the old cluster cannot be joined: the member at https://10.0.2.2:2379 denies membership changes (permission denied). Set admin_user = "root"
         blocked: the old cluster cannot be joined: the member at https://10.0.2.2:2379 reports the alarm NOSPACE. Resolve it first
         blocked: the old cluster cannot be joined: the database at https://10.0.2.2:2379 has 3072 MiB, which is too close to the quota of 2048 MiB or above it. Raise quota_backend_bytes
@@ -89,8 +89,8 @@ fn versions_and_authentication_decide_whether_a_cluster_is_joined() {
             (etcd.permission, etcd.presented_name) =
                 (CheckResult::Failed("user name is empty".to_owned()), "root".to_owned());
         }),
-        ("3.6.16", |_| {}),
-        ("3.6.16", |etcd| etcd.downgrade_target = "3.5.0".to_owned()),
+        ("3.6.18", |_| {}),
+        ("3.6.18", |etcd| etcd.downgrade_target = "3.5.0".to_owned()),
     ];
     let lines = cases.map(|(version, edit)| {
         let mut observed = prepared(false);
@@ -119,8 +119,8 @@ fn versions_and_authentication_decide_whether_a_cluster_is_joined() {
         blocked: the old cluster cannot be joined: the member at https://10.0.2.1:2379 runs etcd 3.4.23 with authentication, which etcd does not support beside 3.5 members. Run `etcdctl auth disable`, which keeps all users and roles but gives every client full access, and enable it again once the old members are removed. To keep it enabled, restore a snapshot into a new cluster (see "Migrate with a snapshot" in the guide "Take over an existing cluster") instead
         blocked: the old cluster cannot be joined: the member at https://10.0.2.1:2379 runs etcd 3.4.23, and did not report whether authentication is enabled. Apply again
         blocked: the old cluster cannot be joined: the member at https://10.0.2.1:2379 denies membership changes (user name is empty). It ignores the certificate of root, because it runs without client-cert-auth. Set that option on the old members and restart them one at a time, or run `etcdctl auth disable` for the migration
-        blocked: the old cluster cannot be joined: the member at https://10.0.2.1:2379 runs etcd 3.6.16. Set version to a 3.6 release, and change it after the migration
-        blocked: the old cluster cannot be joined: the member at https://10.0.2.1:2379 runs etcd 3.6.16, and a downgrade to 3.5.0 is in progress. Finish it, or run `etcdctl downgrade cancel`
+        blocked: the old cluster cannot be joined: the member at https://10.0.2.1:2379 runs etcd 3.6.18. Set version to a 3.6 release, and change it after the migration
+        blocked: the old cluster cannot be joined: the member at https://10.0.2.1:2379 runs etcd 3.6.18, and a downgrade to 3.5.0 is in progress. Finish it, or run `etcdctl downgrade cancel`
     "#]].assert_eq(&lines.concat());
 }
 

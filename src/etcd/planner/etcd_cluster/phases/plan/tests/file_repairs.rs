@@ -62,14 +62,14 @@ fn certificate_and_file_repairs_disrupt_no_member() {
         let host = host_mut(observed, "2");
         host.certificates.clear();
         host.users.clear();
-        host.files.remove("/opt/etcd/3.5.35/etcdutl");
+        host.files.remove("/opt/etcd/3.5.37/etcdutl");
         host.files.remove("/etc/systemd/system/step-renew-k8s-peer.timer");
     };
     check(
         quiet,
         &expect![[r#"
             prepare the host of node 2
-            install etcd 3.5.35 on node 2
+            install etcd 3.5.37 on node 2
             issue the peer certificate of node 2
             issue the server certificate of node 2
             issue the client certificate of node 2
@@ -137,7 +137,7 @@ fn binaries_from_a_tampered_mirror_are_replaced_one_member_at_a_time() {
     };
     let poisoned = |observed: &mut Observed| {
         for node in ["1", "2", "3"] {
-            let directory = file_mut(observed, node, "/opt/etcd/3.5.35");
+            let directory = file_mut(observed, node, "/opt/etcd/3.5.37");
             directory.recorded_sha256 = "0".repeat(64);
         }
     };
@@ -148,9 +148,9 @@ fn binaries_from_a_tampered_mirror_are_replaced_one_member_at_a_time() {
         known,
         poisoned,
         &expect![[r#"
-            install etcd 3.5.35 on node 1
-            install etcd 3.5.35 on node 2
-            install etcd 3.5.35 on node 3
+            install etcd 3.5.37 on node 1
+            install etcd 3.5.37 on node 2
+            install etcd 3.5.37 on node 3
             restart node 2; the cluster keeps serving, unless another member fails
             wait until node 2 is healthy
             restart node 3; the cluster keeps serving, unless another member fails

@@ -330,7 +330,13 @@ fn a_wave_ends_before_a_step_that_needs_new_facts() {
     plan.steps.remove(0);
     assert_eq!(
         plan.wave(),
-        [Step::RestartMember { node: key("2"), tolerance: Some(0), user: None, version: None }]
+        [Step::RestartMember {
+            node: key("2"),
+            tolerance: Some(0),
+            user: None,
+            version: None,
+            data_dir: None
+        }]
     );
     assert_eq!(Plan::default().wave(), []);
 }

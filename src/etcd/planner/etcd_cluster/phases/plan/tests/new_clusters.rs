@@ -18,21 +18,21 @@ fn creates_all_members_concurrently() {
     let observed = observed_as(&desired, bare);
     expect![[r#"
         prepare the host of node 1
-        install etcd 3.5.35 on node 1
+        install etcd 3.5.37 on node 1
         issue the peer certificate of node 1
         issue the server certificate of node 1
         issue the client certificate of node 1
         write configuration and units on node 1
         enable the unit and timers on node 1
         prepare the host of node 2
-        install etcd 3.5.35 on node 2
+        install etcd 3.5.37 on node 2
         issue the peer certificate of node 2
         issue the server certificate of node 2
         issue the client certificate of node 2
         write configuration and units on node 2
         enable the unit and timers on node 2
         prepare the host of node 3
-        install etcd 3.5.35 on node 3
+        install etcd 3.5.37 on node 3
         issue the peer certificate of node 3
         issue the server certificate of node 3
         issue the client certificate of node 3
@@ -46,7 +46,7 @@ fn creates_all_members_concurrently() {
     "#]]
     .assert_eq(&planned(&desired, &observed));
     expect![[r#"
-        install etcd 3.5.35 on node 1 (10.0.1.11), node 2 (10.0.1.12), node 3 (10.0.1.13)
+        install etcd 3.5.37 on node 1 (10.0.1.11), node 2 (10.0.1.12), node 3 (10.0.1.13)
         issue peer, server and client certificates from main for each member
         start 3 members and wait until the cluster is healthy"#]]
     .assert_eq(&announce_creation(&desired).join("\n"));

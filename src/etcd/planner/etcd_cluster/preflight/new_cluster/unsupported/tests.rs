@@ -48,7 +48,7 @@ fn refuses_versions_that_accept_clients_of_other_clusters() {
         let wrong = format!("error version: etcd {version} accepts clients of other clusters");
         assert_eq!(check(version, &[]), [wrong]);
     }
-    for version in ["3.5.15", "3.5.35", "3.6.0", "3.7.3"] {
+    for version in ["3.5.15", "3.5.37", "3.6.0", "3.7.5"] {
         assert_eq!(check(version, &[]), [""; 0]);
     }
 }
@@ -77,7 +77,7 @@ fn refuses_options_that_make_a_cluster_unusable() {
         ("LeaseCheckpointPersist", "true", "Members cannot start with this feature gate"),
     ] {
         let wrong = format!("error extra_options.{name}: {wrong}");
-        assert_eq!(check("3.6.16", &[(name, value)]), [wrong], "{name} {value}");
+        assert_eq!(check("3.6.18", &[(name, value)]), [wrong], "{name} {value}");
     }
     for (name, value) in [
         ("max-request-bytes", "10485760"),
@@ -91,7 +91,7 @@ fn refuses_options_that_make_a_cluster_unusable() {
         ("auth-token", "jwt,sign-method=ES256,pub-key=/a,ttl=10m"),
         ("feature-gates", "LeaseCheckpoint=true,LeaseCheckpointPersist=true"),
     ] {
-        assert_eq!(check("3.6.16", &[(name, value)]), [""; 0], "{name} {value}");
+        assert_eq!(check("3.6.18", &[(name, value)]), [""; 0], "{name} {value}");
     }
 }
 
@@ -101,7 +101,7 @@ const NO_TLS_1_2: &str =
 #[test]
 fn rsa_only_suites_block_the_switch_of_keys_but_no_takeover_or_recovery() {
     let suites = "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384";
-    let own_keys = with("3.5.35", &[("cipher-suites", suites)]);
+    let own_keys = with("3.5.37", &[("cipher-suites", suites)]);
     let adopted = own_keys.with(|next| next.trust = Trust::PreviousTool);
     let found = |before: Option<&Desired>, desired: &Desired| {
         let mut found = Diagnostics::default();
@@ -123,16 +123,16 @@ fn rsa_only_suites_block_the_switch_of_keys_but_no_takeover_or_recovery() {
     let switch = found(Some(&adopted), &own_keys).remove(0);
     assert_eq!(reported(&switch), format!("error {NO_TLS_1_2}"));
     let (_, advised) = switch.hint.split_once("\"cipher-suites\" = ").expect("a line");
-    let corrected = with("3.5.35", &[("cipher-suites", advised.trim_matches('"'))]);
+    let corrected = with("3.5.37", &[("cipher-suites", advised.trim_matches('"'))]);
     assert!(advised.contains(suites) && found(Some(&adopted), &corrected).is_empty());
 }
 
 #[test]
 fn refuses_rsa_only_suites() {
     let rsa = ("cipher-suites", "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256");
-    assert_eq!(check("3.5.35", &[rsa]), [format!("error {NO_TLS_1_2}")]);
+    assert_eq!(check("3.5.37", &[rsa]), [format!("error {NO_TLS_1_2}")]);
     assert_eq!(
-        check("3.5.35", &[rsa, ("tls-max-version", "TLS1.2")]),
+        check("3.5.37", &[rsa, ("tls-max-version", "TLS1.2")]),
         ["error extra_options.cipher-suites: Clients cannot connect with these cipher suites"]
     );
 }
@@ -141,13 +141,13 @@ fn refuses_rsa_only_suites() {
 fn refuses_cbc_as_the_only_suite_for_the_keys_of_members() {
     let suites = "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA";
     let options = [("cipher-suites", suites), ("tls-max-version", "TLS1.2")];
-    assert_eq!(check("3.5.35", &options).len(), 1);
+    assert_eq!(check("3.5.37", &options).len(), 1);
 }
 
 #[test]
 fn refuses_a_token_whose_keys_etcd_cannot_read() {
     let token = ("auth-token", "jwt,sign-method=RS256,priv-key=/etc/jwt.pem");
-    let desired = with("3.5.35", &[token]);
+    let desired = with("3.5.37", &[token]);
     let mut facts = observed(&desired);
     for (node, user, mode) in [("1", "etcd", 0o400), ("2", "root", 0o640)] {
         let file = FileFact {
@@ -205,18 +205,18 @@ fn refuses_an_option_that_the_patch_release_ignores() {
 fn refuses_options_that_contradict_tls_1_3() {
     let minimum = ("tls-min-version", "TLS1.3");
     let suites = ("cipher-suites", "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256");
-    assert_eq!(check("3.5.35", &[minimum]), [""; 0]);
+    assert_eq!(check("3.5.37", &[minimum]), [""; 0]);
     assert_eq!(
-        check("3.5.35", &[minimum, suites]),
+        check("3.5.37", &[minimum, suites]),
         ["error extra_options.cipher-suites: Members cannot start with these cipher suites"]
     );
     assert_eq!(
-        check("3.5.35", &[minimum, ("tls-max-version", "TLS1.2")]),
+        check("3.5.37", &[minimum, ("tls-max-version", "TLS1.2")]),
         ["error extra_options.tls-min-version: Members cannot start with these TLS versions"]
     );
     assert_eq!(
-        with("3.5.35", &[("tls-min-version", "TLS1.2")]),
-        with("3.5.35", &[]),
+        with("3.5.37", &[("tls-min-version", "TLS1.2")]),
+        with("3.5.37", &[]),
         "stating the default restarts nothing"
     );
 }

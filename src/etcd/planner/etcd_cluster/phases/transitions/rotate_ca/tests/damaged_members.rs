@@ -201,7 +201,7 @@ fn a_wiped_host_rejoins_after_the_full_restart() {
         restart all members together with new certificates (outage): peers reject the old certificates
         wait until nodes 1, 2 are healthy
         prepare the host of node 3
-        install etcd 3.5.35 on node 3
+        install etcd 3.5.37 on node 3
         issue the peer certificate of node 3
         issue the server certificate of node 3
         issue the client certificate of node 3

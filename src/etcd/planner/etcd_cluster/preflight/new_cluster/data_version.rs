@@ -1,0 +1,29 @@
+//! The default version of a cluster that starts with existing data. A restore, a join or a takeover
+//! is no occasion for a minor upgrade, so the cluster gets the newest patch release of that data's
+//! line.
+
+use semver::Version;
+
+use crate::{
+    etcd_cluster::{change::Desired, spec::Trust},
+    lifecycle::on_hosts::View,
+    release::version,
+};
+
+/// `None` if no source of the data has reported its version.
+pub fn version_of_data(view: &View<Desired>) -> Option<Version> {
+    let View { desired, observed, answers, .. } = view;
+    let reported: Vec<&str> = if desired.migration.joins() {
+        observed.old_responses().map(|(_, _, etcd)| etcd.version.as_str()).collect()
+    } else if desired.trust == Trust::PreviousTool {
+        let members = desired.nodes.keys().filter_map(|key| observed.member(key));
+        members.map(|etcd| etcd.version.as_str()).collect()
+    } else {
+        let manifest = answers.backup.iter().flat_map(|(_, manifest)| manifest);
+        manifest.map(|manifest| manifest.etcd_version.as_str()).collect()
+    };
+    let newest = reported.into_iter().filter_map(version::plain).max()?;
+    // The oldest supported line also reads the data of the one before it.
+    let oldest = version::LINES[0].newest_version();
+    version::newest_patch(&newest.max(oldest))
+}
