@@ -6,7 +6,7 @@ use semver::Version;
 use super::{config::Config, world::World};
 
 pub(crate) const VERSIONS: [Version; 3] =
-    [Version::new(3, 5, 35), Version::new(3, 6, 16), Version::new(3, 7, 3)];
+    [Version::new(3, 5, 37), Version::new(3, 6, 18), Version::new(3, 7, 5)];
 
 impl World {
     pub(crate) fn change_version(&mut self) -> &'static str {

@@ -94,7 +94,9 @@ pub(super) fn set_record(host: &mut HostFacts, record: &Record) {
 pub(super) fn applied(desired: &Desired) -> BTreeMap<NodeKey, HostFacts> {
     let host = |key: &NodeKey| {
         let mut host = HostFacts::default();
-        for rendered in files(desired, key) {
+        for rendered in
+            files(desired, key).into_iter().chain([super::install::schedule_metrics(desired)])
+        {
             host.files.insert(
                 rendered.path,
                 FileFact { mode: rendered.mode, ..written(&rendered.content) },

@@ -290,7 +290,7 @@ pub fn queries(desired: &Desired, key: &NodeKey) -> Vec<Query> {
 }
 
 /// The interval by which alerts judge the age of backups.
-fn schedule_metrics(desired: &Desired) -> RenderedFile {
+pub(super) fn schedule_metrics(desired: &Desired) -> RenderedFile {
     let mut gauges = Gauges::default();
     let cluster = ("cluster", desired.cluster.name.as_str());
     let schedule = ("schedule", desired.name.as_str());

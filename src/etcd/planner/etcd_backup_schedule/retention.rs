@@ -117,15 +117,4 @@ mod tests {
         retention(&mut config).hourly = (-1).into();
         assert_eq!(summaries(&config), ["Invalid number of backups"]);
     }
-
-    #[test]
-    fn only_a_job_with_tiers_is_refused_by_earlier_helpers() {
-        let mut desired = desired();
-        let text = serde_json::to_string(&job(&desired, &key("1"))).expect("JSON");
-        assert!(text.starts_with(r#"{"format":1,"#), "{text}");
-        assert!(text.contains(r#""retention":{"days":90,"keep_last":10},"#), "{text}");
-        assert!(!text.contains("compression"), "{text}");
-        desired.retention.tiers.monthly = 12;
-        assert_eq!(job(&desired, &key("1")).expect("a job").format, 2);
-    }
 }

@@ -397,8 +397,9 @@ fn unit_file(
 ) -> Option<Finding> {
     let instance = desired.instance.as_ref();
     let name = names::unit(instance);
-    let cause = if let Some(cause) = layout.differences(Part::Unit, host).pop() {
-        cause
+    let difference = layout.differences(Part::Unit, host).pop();
+    let cause = if let Some(drift @ Cause::Drift(_)) = difference {
+        drift
     } else if runs_as_root(desired, host) {
         Cause::Drift(format!("{name} runs as root"))
     } else if names::is_occupied(names::LINK, host) && names::starts(instance, host, names::LINK) {
@@ -407,7 +408,7 @@ fn unit_file(
     } else if host.timer_helper == Some(false) {
         Cause::Drift(format!("{TIMER_HELPER}, which {name} runs, is missing or does not start"))
     } else {
-        return None;
+        difference?
     };
     Some(Finding { cause, step: Some(Step::WriteFiles { node: key.clone() }) })
 }

@@ -96,6 +96,38 @@ mod tests {
     }
 
     #[test]
+    fn step_ca_is_upgraded_if_its_archive_is_available_and_its_active_node_is_up() {
+        for (is_available, is_first_down) in [(true, false), (false, false), (true, true)] {
+            let [first, second] = pair_hosts().map(|mut host| {
+                for tool in [STEP_CA, STEP] {
+                    let [new, old] =
+                        tool.versions().map(|version| tool.project.directory(&version));
+                    let rename = |path: &str| path.replace(&new, &old);
+                    host.files = host
+                        .files
+                        .iter()
+                        .map(|(path, file)| (rename(path), file.clone()))
+                        .collect();
+                    host.files
+                        .values_mut()
+                        .for_each(|file| file.link_target = rename(&file.link_target));
+                    host.archives.insert(new, is_available);
+                }
+                host
+            });
+            let mut observed = pair(first, second);
+            if is_first_down {
+                observed.hosts.insert(key(), Fact::Unknown("no route".to_owned()));
+            }
+            let plan = describe_plan(&read(&two()), &observed);
+            let is_upgraded = is_available && !is_first_down;
+            for step in ["install step-ca and step on node 2", "restart step-ca on node 1"] {
+                assert_eq!(plan.contains(step), is_upgraded, "{plan}");
+            }
+        }
+    }
+
+    #[test]
     fn the_update_waits_for_the_active_node_or_a_failover() {
         let prior = Config { issuer: IssuerHandle::default().into(), ..two() };
         for (active, is_first_down, is_updated) in

@@ -210,11 +210,11 @@ kinds! {
         NEEDS_CONFIGURATION;
     UpgradeDeferred(Warning, Problems):
         "The default etcd version has known vulnerabilities, and its upgrade waits",
-        "When a restart is acceptable, set version to the latest patch release and apply.",
+        "See \"Restarts\" in the guide \"Upgrade the provider\". A mirror needs the new archive first.",
         NEEDS_CONFIGURATION;
     DataAtRisk(Warning, Problems):
         "Debian's package or kubeadm can delete the members' data",
-        "Set data_dir to a directory outside /var/lib/etcd, and apply.",
+        "See \"Leave /var/lib/etcd\" in the guide \"Upgrade the provider\".",
         NEEDS_CONFIGURATION;
     RevocationListFull(Warning, Problems):
         "The revocation list has no room for the certificates of a former member",

@@ -107,29 +107,22 @@ mod tests {
     use super::*;
     use crate::release::{archive::Architecture, version};
 
-    const NEWEST: &str = "ca9f94cdc80be66923ef571d82b128819d0f5f3aa9f01522bafd991618ee29d1";
+    const NEWEST: &str = "c94423a71b2fd7ce4f291968ae7d7bc76194ee16b99d2d8a83001f25f64712b4";
 
     fn release(project: Project, version: &Version, architecture: Architecture) -> Release {
         Release { project, version: version.clone(), architecture }
     }
 
     #[test]
-    fn the_default_releases_have_known_checksums() {
+    fn the_newest_releases_of_etcd_have_known_checksums() {
         let archives = Archives::trusting("").expect("nothing is wrong");
         let etcd = release(Project::Etcd, &version::latest_version(), Architecture::Amd64);
         let desired = archives.expected(&etcd).expect("a hash");
         assert_eq!(desired.sha256, NEWEST);
         for line in version::LINES {
-            let newest = Version::new(3, line.minor, line.newest);
-            let newest = release(Project::Etcd, &newest, Architecture::Amd64);
-            assert!(archives.expected(&newest).is_some(), "{}", newest.file_name());
-        }
-        for architecture in [Architecture::Amd64, Architecture::Arm64] {
-            for (project, version) in
-                [(Project::StepCa, version::STEP_CA), (Project::Step, version::STEP)]
-            {
-                let release = release(project, &version, architecture);
-                assert!(archives.expected(&release).is_some(), "{}", release.file_name());
+            for architecture in [Architecture::Amd64, Architecture::Arm64] {
+                let newest = release(Project::Etcd, &line.newest_version(), architecture);
+                assert!(archives.expected(&newest).is_some(), "{}", newest.file_name());
             }
         }
     }

@@ -13,7 +13,7 @@ use super::*;
 fn release() -> Release {
     Release {
         project: Project::Etcd,
-        version: semver::Version::new(3, 5, 35),
+        version: semver::Version::new(3, 5, 37),
         architecture: Architecture::Amd64,
     }
 }

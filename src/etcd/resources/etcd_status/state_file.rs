@@ -192,7 +192,7 @@ mod tests {
             ["etcd_cluster", "etcd_step_ca", "etcd_backup_schedule", "etcd_client_certificate"];
         assert_eq!(
             types.map(digest),
-            ["114ffbcd0b585aa7", "29793b687e3fb58b", "0a5e7623345cdbff", "79bff6cf713f18b2"]
+            ["e3b41f14f9885d97", "dd10e73b4c582bd6", "0a5e7623345cdbff", "79bff6cf713f18b2"]
         );
     }
 }

@@ -140,8 +140,8 @@ mod tests {
     }
 
     fn upgrade() -> View<Desired> {
-        let before = desired(3).with(|next| next.version = Version::new(3, 5, 35));
-        view(&before, |next| next.version = Version::new(3, 7, 3))
+        let before = desired(3).with(|next| next.version = Version::new(3, 5, 37));
+        view(&before, |next| next.version = Version::new(3, 7, 5))
     }
 
     #[test]
@@ -177,7 +177,7 @@ mod tests {
         let mut rollout = failed(Failure::Step);
         assert_eq!(next(&mut rollout, &observed), "observe");
         assert_eq!(next(&mut rollout, &observed), "converge 3.5.37 after None");
-        assert_eq!(rollout.rollback_version(), Some(Version::new(3, 5, 35)));
+        assert_eq!(rollout.rollback_version(), Some(Version::new(3, 5, 37)));
         assert_ne!(rollout.guards().announced, Some(Consent::default()));
         assert_eq!(next(&mut rollout, &observed), "None");
 

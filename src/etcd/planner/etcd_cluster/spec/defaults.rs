@@ -16,8 +16,8 @@ impl Config {
         self.incarnation = Attr::unknown();
     }
 
-    /// Plans the version, the directory, the user, the timing, the checksums and the backup to restore. `prior` is
-    /// the default if the cluster is new.
+    /// Plans the version, the directory, the user, the timing, the checksums and the backup to
+    /// restore. `prior` is the default if the cluster is new.
     pub fn complete(&mut self, prior: &Self, config: &Self, archives: &Archives) {
         let is_new = *prior == Self::default();
         if self.version.is_null() {

@@ -159,29 +159,23 @@ pub(crate) fn problems(state: &ClusterState<'_>) -> Vec<Problem> {
             .or_else(|| lacks_archive.then_some("its archive is not available"))
             .or_else(|| has_other_members(state).then_some("another tool runs members"));
         let sentence = format!(
-            "etcd {} has known vulnerabilities, and the restart with {update} is pending{}",
+            "etcd {} has known vulnerabilities, and its upgrade waits{}: set version = \
+             \"{update}\" and apply",
             desired.version,
-            why.map_or_default(|why| format!(", because {why}"))
+            why.map_or_default(|why| format!(" because {why}"))
         );
-        let first = if lacks_archive { "Add its archive to the mirror. " } else { "" };
-        let hint =
-            format!("{first}When a restart is acceptable, set version = \"{update}\" and apply.");
-        found
-            .push(Problem::new(ProblemKind::UpgradeDeferred, sentence).hint(hint).without_remedy());
+        found.push(Problem::new(ProblemKind::UpgradeDeferred, sentence));
     }
     if let Some(attribute) = desired.disks.attribute_in_conventional_home()
         && let Some(hazard) = hazard(state)
     {
-        let hint = if can_rename(state) {
-            format!("When a restart is acceptable, set data_dir = \"{HOME}\" and apply.")
+        let remedy = if can_rename(state) {
+            format!("set data_dir = \"{HOME}\" and apply")
         } else {
-            format!(
-                "Set {attribute} to a directory outside it, or follow \"Leave {CONVENTIONAL_HOME}\" \
-                 in the guide \"Upgrade the provider\"."
-            )
+            format!("remove that program, or set {attribute} to another disk")
         };
-        let sentence = format!("{hazard}, with the members' data");
-        found.push(Problem::new(ProblemKind::DataAtRisk, sentence).hint(hint).without_remedy());
+        let sentence = format!("{hazard} with the members' data: {remedy}");
+        found.push(Problem::new(ProblemKind::DataAtRisk, sentence));
     }
     found
 }

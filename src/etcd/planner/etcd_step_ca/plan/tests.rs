@@ -269,10 +269,9 @@ fn repairs_units() {
             restart step-ca on node 1; signing pauses briefly
             wait until step-ca on node 1 responds"#]],
     );
-    let desired = Desired {
-        archives: Archives::trusting("").expect("no checksums of one's own"),
-        ..read(&config())
-    };
+    let checksum = format!("{}  step-ca_linux_0.31.0_amd64.tar.gz", "1".repeat(64));
+    let desired =
+        Desired { archives: Archives::trusting(&checksum).expect("a checksum"), ..read(&config()) };
     let mut poisoned = host(&desired);
     let directory = FileFact {
         recorded_sha256: "0".repeat(64),
@@ -281,7 +280,7 @@ fn repairs_units() {
     let path = "/opt/step-ca/0.31.0".to_owned();
     poisoned.files.insert(path, directory);
     expect![[r#"
-        drift: node 1 (10.0.1.10): /opt/step-ca/0.31.0 was extracted from an archive with SHA-256 0000000000000000000000000000000000000000000000000000000000000000, expected 126615795bafe3f2d3f890e2d628fa6e2857315fb48d0671d34b23047cc37d73
+        drift: node 1 (10.0.1.10): /opt/step-ca/0.31.0 was extracted from an archive with SHA-256 0000000000000000000000000000000000000000000000000000000000000000, expected 1111111111111111111111111111111111111111111111111111111111111111
         install step-ca and step on node 1
         restart step-ca on node 1; signing pauses briefly
         wait until step-ca on node 1 responds"#]].assert_eq(&describe_plan(&desired, &observation_of(poisoned)));

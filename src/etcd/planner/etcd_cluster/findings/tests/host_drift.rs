@@ -171,21 +171,22 @@ fn finds_missing_or_modified_binaries() {
 #[test]
 fn finds_binaries_from_a_different_archive() {
     let mut desired = desired(3);
-    desired.archives = Archives::trusting("").expect("no checksums of one's own");
+    let step = format!("{}  step_linux_0.31.1_amd64.tar.gz", "1".repeat(64));
+    desired.archives = Archives::trusting(&step).expect("a checksum");
     let mut facts = observed(&desired);
     for path in ["/opt/etcd/3.5.37", "/opt/step/0.31.1"] {
         file_mut(&mut facts, "2", path).recorded_sha256 = "0".repeat(64);
     }
     let text = sentences(&desired, &facts).join("\n");
     expect![[r#"
-        node 2 (10.0.1.12): /opt/etcd/3.5.37 was extracted from an archive with SHA-256 0000000000000000000000000000000000000000000000000000000000000000, expected ca9f94cdc80be66923ef571d82b128819d0f5f3aa9f01522bafd991618ee29d1
-        node 2 (10.0.1.12): /opt/step/0.31.1 was extracted from an archive with SHA-256 0000000000000000000000000000000000000000000000000000000000000000, expected abf5ffe9a39c01c7b4e777d50a96f30f33f5bd8eeafa2dfeef22b8a4abeee14a"#]].assert_eq(&text);
+        node 2 (10.0.1.12): /opt/etcd/3.5.37 was extracted from an archive with SHA-256 0000000000000000000000000000000000000000000000000000000000000000, expected 0efac60d0d5546b1745a52856fd7d3317b1485a2b5f4abbed0f45a2d39cd8974
+        node 2 (10.0.1.12): /opt/step/0.31.1 was extracted from an archive with SHA-256 0000000000000000000000000000000000000000000000000000000000000000, expected 1111111111111111111111111111111111111111111111111111111111111111"#]].assert_eq(&text);
 }
 
 #[test]
 fn the_shared_data_directory_must_be_owned_by_root() {
     let older = |observed: &mut Observed| {
-        let home = file_mut(observed, "2", names::HOME);
+        let home = file_mut(observed, "2", names::CONVENTIONAL_HOME);
         (home.mode, home.user, home.group) = (0o700, "etcd".to_owned(), "etcd".to_owned());
     };
     check(

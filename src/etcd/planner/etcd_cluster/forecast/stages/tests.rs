@@ -94,7 +94,7 @@ fn a_later_hop_repeats_no_repair_and_no_restore() {
 #[test]
 fn the_expected_facts_plan_like_those_that_an_apply_leaves() {
     let (before, last) = (running(3, "3.5.37"), running(3, "3.7.5"));
-    let hop = at_version(&last, &Version::new(3, 6, 16));
+    let hop = at_version(&last, &Version::new(3, 6, 18));
     let expected = forecast(&before, hop.clone(), observed(&before).without_leader()).facts;
     assert_eq!(
         plan(&last, &expected.expect("facts")),

@@ -185,8 +185,8 @@ mod tests {
 
     #[test]
     fn a_stopped_member_keeps_its_version_until_its_data_is_replaced() {
-        let upgraded = configuration(Some("a")).with(|next| next.version = Version::new(3, 7, 3));
-        let mut facts = observed(&desired(3).with(|next| next.version = Version::new(3, 6, 16)));
+        let upgraded = configuration(Some("a")).with(|next| next.version = Version::new(3, 7, 5));
+        let mut facts = observed(&desired(3).with(|next| next.version = Version::new(3, 6, 18)));
         stop(&mut facts, "2");
         let steps = plan(&upgraded, &facts).steps;
         let has = |is_it: fn(&Step) -> bool| steps.iter().any(is_it);
@@ -443,15 +443,15 @@ mod tests {
             check_backup(&desired, &newer).is_some_and(|refusal| refusal.cause.contains("3.6.18"))
         );
         let newest = backup::Manifest { etcd_version: "3.7.5".to_owned(), ..backup.clone() };
-        let upgraded = configuration(Some("a")).with(|next| next.version = Version::new(3, 7, 3));
+        let upgraded = configuration(Some("a")).with(|next| next.version = Version::new(3, 7, 5));
         let hint_from = |running| {
             let facts = observed(&desired.with(|next| next.version = running));
             check_on_version_path(&ClusterState::new(&upgraded, &facts), &newest)
                 .map(|refusal| refusal.hint)
         };
-        assert_eq!(hint_from(Version::new(3, 6, 16)), None);
+        assert_eq!(hint_from(Version::new(3, 6, 18)), None);
         assert!(
-            hint_from(Version::new(3, 5, 35))
+            hint_from(Version::new(3, 5, 37))
                 .is_some_and(|hint| hint.contains("Upgrade in one apply"))
         );
         let large = backup::Manifest { size: 1 << 40, ..backup };

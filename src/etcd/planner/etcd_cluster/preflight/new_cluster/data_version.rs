@@ -27,3 +27,20 @@ pub fn version_of_data(view: &View<Desired>) -> Option<Version> {
     let oldest = version::LINES[0].newest_version();
     version::newest_patch(&newest.max(oldest))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::etcd_cluster::fixture::{desired, etcd_mut, observed};
+
+    #[test]
+    fn a_takeover_gets_the_newest_patch_release_of_the_members_line() {
+        let adopted = desired(1).with(|next| next.trust = Trust::PreviousTool);
+        for (runs, expected) in [("3.4.30", "3.5.37"), ("3.6.4", "3.6.18"), ("3.7.99", "3.7.99")] {
+            let mut facts = observed(&adopted);
+            runs.clone_into(&mut etcd_mut(&mut facts, "1").version);
+            let chosen = version_of_data(&View::of(adopted.clone(), facts));
+            assert_eq!(chosen.map(|version| version.to_string()).as_deref(), Some(expected));
+        }
+    }
+}

@@ -22,7 +22,8 @@ fn reported(config: &Config) -> Vec<String> {
 #[test]
 fn applies_defaults() {
     assert_eq!(reported(&config(3)), Vec::<String>::new());
-    let desired = desired(3);
+    let desired =
+        crate::etcd_cluster::fixture::read(&Config { version: model::Attr::Null, ..config(3) });
     assert_eq!(desired.version, version::latest_version());
     assert_eq!((desired.client_port, desired.peer_port), (2379, 2380));
     assert_eq!(desired.metrics_port, None);
@@ -81,8 +82,8 @@ fn validates_the_version() {
         assert_eq!(version(good), Vec::<String>::new(), "{good}");
     }
     for (bad, meant) in [
-        ("", "3.5.37"),
-        ("latest", "3.5.37"),
+        ("", "3.7.5"),
+        ("latest", "3.7.5"),
         ("3.6", "3.6.18"),
         ("3.5.37 ", "3.5.37"),
         ("v3.5.34", "3.5.34"),

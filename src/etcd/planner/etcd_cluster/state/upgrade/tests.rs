@@ -73,8 +73,7 @@ impl Installation {
 
     fn problems(&self) -> String {
         let found = problems(&ClusterState::new(&read(&self.prior), &self.facts));
-        let lines =
-            found.iter().flat_map(|one| [vec![one.sentence.clone()], one.advice()].concat());
+        let lines = found.into_iter().map(|one| one.sentence);
         lines.collect::<Vec<_>>().join("\n")
     }
 }
@@ -93,7 +92,12 @@ fn one_rolling_restart_patches_etcd_and_renames_the_directories() {
     let desired = read(&old.plan(|_| {})).with_previous(&read(&old.prior));
     let found = forecast(&desired, &old.facts.without_leader());
     assert_eq!(found.blocked, [""; 0]);
-    expect![[""]].assert_eq(&found.steps.join("\n"));
+    expect![[r#"
+        install etcd 3.5.37 on node 1
+        install etcd 3.5.37 on node 2
+        install etcd 3.5.37 on node 3
+        take a snapshot before changing to etcd 3.5.37, and store it on node 1
+        reconfigure and restart nodes 1, 2, 3 one at a time (the leader last) as etcd 3.5.37, with the data directory renamed into /var/lib/etcd-members; the cluster keeps serving, unless another member fails"#]].assert_eq(&found.steps.join("\n"));
 }
 
 #[test]
@@ -152,9 +156,13 @@ fn an_interrupted_rename_is_found_and_finished() {
 
 #[test]
 fn what_waits_is_a_problem_with_the_line_to_write() {
-    expect![[""]].assert_eq(&Installation::new(1).with_kubeadm().problems());
+    expect![[r#"
+        etcd 3.5.35 has known vulnerabilities, and the restart with 3.5.37 is pending, because it would interrupt the cluster
+        `kubeadm reset` on 10.0.1.11 would delete /var/lib/etcd, with the members' data"#]].assert_eq(&Installation::new(1).with_kubeadm().problems());
     let air_gapped = Installation::new(3).with_kubeadm().with(mount_disk).with(|facts| {
         host_mut(facts, "1").archives.insert("/opt/etcd/3.5.37".to_owned(), false);
     });
-    expect![[""]].assert_eq(&air_gapped.problems());
+    expect![[r#"
+        etcd 3.5.35 has known vulnerabilities, and the restart with 3.5.37 is pending, because its archive is not available
+        `kubeadm reset` on 10.0.1.11 would delete /var/lib/etcd, with the members' data"#]].assert_eq(&air_gapped.problems());
 }

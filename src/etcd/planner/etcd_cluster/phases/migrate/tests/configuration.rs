@@ -59,7 +59,7 @@ fn the_stages_cannot_be_skipped_or_reversed() {
     }
     let mut observed = Observed::default();
     let mut host = bare(&finished, &key("1"));
-    host.files.insert(format!("{}/member", names::HOME), FileFact::default());
+    host.files.insert(format!("{}/member", names::CONVENTIONAL_HOME), FileFact::default());
     observed.hosts.insert(key("1"), Fact::Known(host));
     run_check(check_creation, None, &finished, &observed, &mut found);
     expect![[r#"

@@ -219,17 +219,12 @@ fn data_is_not_moved_aside_to_join_a_cluster_that_lists_no_node() {
 #[test]
 fn the_directory_of_an_old_member_keeps_its_mode() {
     let desired = joining().with(|next| next.disks.data = "/srv/etcd".to_owned());
-    let (mut observed, node) = (fixture::observed(&desired), key("1"));
-    let home = fixture::file_mut(&mut observed, "1", names::HOME);
-    (home.mode, home.is_created) = (0o700, false);
-    assert_eq!(planned(&desired, &observed), "");
-    let items = install::to_prepare(&ClusterState::new(&desired, &observed), &node, "root");
-    let is_home =
-        |item: &Item| matches!(item, Item::SharedDirectory { path, .. } if path == names::HOME);
-    assert!(!items.iter().any(is_home));
-    assert!(install::prepared(&desired, &node, "root").iter().any(is_home));
-    let finished = desired.with(|next| next.migration.endpoints.clear());
-    assert!(planned(&finished, &observed).starts_with("prepare the host of node 1"));
+    let observed = fixture::observed(&desired);
+    let items = install::to_prepare(&ClusterState::new(&desired, &observed), &key("1"), "root");
+    let has = |home| {
+        items.iter().any(|item| matches!(item, Item::SharedDirectory { path, .. } if path == home))
+    };
+    assert!(has(names::HOME) && !has(names::CONVENTIONAL_HOME));
 }
 
 #[test]

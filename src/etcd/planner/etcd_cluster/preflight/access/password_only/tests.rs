@@ -88,7 +88,6 @@ fn the_rest_of_the_configuration_must_keep_the_port_safe() {
     let found = [
         summaries(&|config| config.admin_user = model::Attr::Null),
         summaries(&|config| config.take_over = true.into()),
-        summaries(&|config| config.version = "3.5.21".into()),
         with("auth-token", "simple"),
         with("enable-pprof", "true"),
         with("log-level", "debug"),
@@ -98,11 +97,28 @@ fn the_rest_of_the_configuration_must_keep_the_port_safe() {
     expect![[r#"
         client_admission = "password" requires authentication
         client_admission = "password" requires authentication
-        client_admission = "password" requires etcd 3.5.33 or later
         client_admission = "password" cannot be set together with auth-token
         client_admission = "password" cannot be set together with enable-pprof = "true"
         client_admission = "password" cannot be set together with log-level = "debug""#]]
     .assert_eq(&found.join("\n"));
+}
+
+#[test]
+fn a_vulnerable_version_is_refused_only_where_it_is_new() {
+    let cluster = |is_password_only, patch| {
+        desired(3)
+            .with(|next| (next.is_password_only, next.version.patch) = (is_password_only, patch))
+    };
+    let is_refused = |before: Option<Desired>, desired: Desired| {
+        let mut found = Diagnostics::new();
+        run_check(check, before.as_ref(), &desired, &observed(&desired), &mut found);
+        found.iter().any(|one| one.summary.ends_with("requires etcd 3.5.37 or later"))
+    };
+    assert!(is_refused(Some(cluster(false, 35)), cluster(true, 35)));
+    assert!(is_refused(Some(cluster(true, 37)), cluster(true, 35)));
+    assert!(is_refused(None, cluster(true, 35).with(|next| next.id.clear())));
+    assert!(!is_refused(Some(cluster(true, 35)), cluster(true, 35)));
+    assert!(!is_refused(None, cluster(true, 35)), "a recovery keeps the cluster's ID");
 }
 
 #[test]
