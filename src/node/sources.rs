@@ -38,7 +38,7 @@ pub(crate) fn digest(src: &Path) -> io::Result<String> {
     files.sort();
     let mut hasher = Sha256::new();
     for path in files {
-        hasher.update(path.strip_prefix(src).unwrap_or(&path).to_string_lossy().as_bytes());
+        hasher.update(path.trim_prefix(src).to_string_lossy().as_bytes());
         hasher.update(fs::read(&path)?);
     }
     Ok(hex::encode(hasher.finalize()))

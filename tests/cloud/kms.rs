@@ -67,7 +67,7 @@ impl Secrets {
                 }
             }
             Some(target) => {
-                let operation = target.trim_start_matches("TrentService.");
+                let operation = target.trim_prefix("TrentService.");
                 let answer = self.manage_key(operation, &body);
                 answer.map_or_else(|code| error(400, code), reply)
             }

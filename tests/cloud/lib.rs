@@ -168,7 +168,7 @@ fn serve(state: &Mutex<State>, stream: TcpStream) {
     let mut stream = BufReader::new(stream);
     while let Ok(Some(request)) = http::read(&mut stream) {
         let reply = if let Some(target) = request.headers.get("x-amz-target") {
-            let (operation, mut state) = (target.trim_start_matches("TrentService."), held(state));
+            let (operation, mut state) = (target.trim_prefix("TrentService."), held(state));
             state.kms_log.push(format!("{operation} {}", kms::signer(&request)));
             match state.take_fault(operation, &request) {
                 Some(Fault::Error(status, code)) => kms::error(status, code),

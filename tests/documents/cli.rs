@@ -91,7 +91,7 @@ fn section(command: &Command, earlier: &[&Command]) -> String {
         command.get_name(),
         command.get_about().expect("every command has a help text"),
         if uses_ssh { " It also takes the [SSH options](#ssh-options)." } else { "" },
-        command.clone().render_usage().to_string().trim_start_matches("Usage: "),
+        command.clone().render_usage().to_string().trim_prefix("Usage: "),
     )
 }
 

@@ -54,7 +54,7 @@ fn crates() -> BTreeMap<String, String> {
     ]);
     let crates = tree.lines().filter_map(|line| {
         // A crate that is listed again has this mark.
-        let (package, licence) = line.trim_end_matches(" (*)").split_once('|')?;
+        let (package, licence) = line.trim_suffix(" (*)").split_once('|')?;
         let name = package.split(' ').next()?;
         (!package.contains("(/")).then(|| (name.to_owned(), licence.to_owned()))
     });
@@ -141,7 +141,7 @@ fn crates_import_only_what_their_place_allows() {
             .expect("JSON");
     let sources = format!("{}/src/", metadata["workspace_root"].as_str().expect("a path"));
     let place = |path: &Json| {
-        Some(path.as_str()?.strip_prefix(&sources)?.trim_end_matches("/Cargo.toml").to_owned())
+        Some(path.as_str()?.strip_prefix(&sources)?.trim_suffix("/Cargo.toml").to_owned())
     };
     let mut checked = 0;
     for package in metadata["packages"].as_array().expect("a list") {

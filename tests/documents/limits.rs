@@ -75,7 +75,7 @@ fn every_stated_limit_is_the_constant_of_the_code() {
     let page = fs::read_to_string(root().join("docs/guides/limits.md")).expect("the page");
     let rows: Vec<(&str, &str)> = page
         .lines()
-        .filter_map(|line| line.strip_prefix("| ")?.strip_suffix(" |")?.split_once(" | "))
+        .filter_map(|line| line.strip_circumfix("| ", " |")?.split_once(" | "))
         .filter(|(_, limit)| *limit != "Limit")
         .collect();
     assert_eq!(rows.len(), CONSTANTS.lines().count());

@@ -123,7 +123,7 @@ fn every_resource_has_its_page_and_example() {
             import: &import,
             groups: groups::of(name),
         };
-        let short = name.strip_prefix("etcd_").unwrap_or(name);
+        let short = name.trim_prefix("etcd_");
         check(&format!("resources/{short}.md"), &page(&about, &resource.schema()));
     }
 }
@@ -145,7 +145,7 @@ fn every_data_source_and_ephemeral_resource_has_its_page_and_example() {
                 import: "",
                 groups: &[],
             };
-            let short = name.strip_prefix("etcd_").unwrap_or(name);
+            let short = name.trim_prefix("etcd_");
             check(&format!("{stem}s/{short}.md"), &page(&about, &source.schema()));
         }
     }
@@ -164,7 +164,7 @@ fn every_list_resource_has_its_page_and_example() {
             import: "",
             groups: &[],
         };
-        let short = name.strip_prefix("etcd_").unwrap_or(name);
+        let short = name.trim_prefix("etcd_");
         check(&format!("list-resources/{short}.md"), &page(&about, &list.schema()));
     }
 }
@@ -181,7 +181,7 @@ fn every_action_has_its_page_and_example() {
             import: "",
             groups: &[],
         };
-        let short = name.strip_prefix("etcd_").unwrap_or(name);
+        let short = name.trim_prefix("etcd_");
         check(&format!("actions/{short}.md"), &page(&about, &action.schema()));
     }
 }

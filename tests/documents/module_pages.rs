@@ -46,7 +46,7 @@ impl<'a> Block<'a> {
     fn description(&self) -> String {
         let mut text = self
             .attribute("description")
-            .and_then(|quoted| quoted.strip_prefix('"')?.strip_suffix('"'))
+            .and_then(|quoted| quoted.strip_circumfix('"', '"'))
             .unwrap_or_else(|| panic!("{} needs a description on one line", self.name))
             .replace("\\\"", "\"");
         // Markdown would interpret these characters.

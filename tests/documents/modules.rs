@@ -115,7 +115,7 @@ impl Module {
         if let Some(key) = rest.split('"').nth(1) {
             assert!(path.ends_with(key), "{path} is set to {expression}");
             let lists = self.between("\n  secrets = {", "\n  }").split(']');
-            let start = variable.trim_end_matches("_secrets");
+            let start = variable.trim_suffix("_secrets");
             let accepted: String =
                 lists.filter(|list| list.trim_start().starts_with(start)).collect();
             assert!(

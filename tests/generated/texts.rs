@@ -63,7 +63,7 @@ fn types(code: &str) -> Vec<Type<'_>> {
         }
         modules.truncate(depth);
         if let Some(rest) = words.strip_prefix("pub mod ") {
-            modules.push(rest.trim_end_matches(" {"));
+            modules.push(rest.trim_suffix(" {"));
         }
         // The derive attribute precedes the type, on one line or several.
         is_message |= words.contains("::prost::Message") || words.contains("::prost::Oneof");

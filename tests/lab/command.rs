@@ -88,11 +88,11 @@ pub(crate) fn output(command: &mut Command) -> Result<String, Error> {
     let output =
         command.output().map_err(|source| Error::Start { argv: shown(command), source })?;
     if output.status.success() {
-        return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
+        return Ok(String::from_utf8_lossy_owned(output.stdout));
     }
-    let mut text = String::from_utf8_lossy(&output.stderr).into_owned();
+    let mut text = String::from_utf8_lossy_owned(output.stderr);
     if text.trim().is_empty() {
-        text = String::from_utf8_lossy(&output.stdout).into_owned();
+        text = String::from_utf8_lossy_owned(output.stdout);
     }
     Err(Error::Failed { argv: shown(command), status: output.status, output: tail(&text) })
 }

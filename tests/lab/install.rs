@@ -82,6 +82,8 @@ fn replace(path: &Path, built: &Path) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -89,8 +91,6 @@ mod tests {
         assert_eq!(architectures("").expect("the default"), [Architecture::NATIVE]);
         assert_eq!(architectures("arm64").expect("one"), [Architecture::Arm64]);
         assert_eq!(architectures("arm64, amd64,arm64").expect("both"), Architecture::ALL);
-        assert!(
-            matches!(architectures("amd64,x86"), Err(Error::Architecture(name)) if name == "x86")
-        );
+        assert_matches!(architectures("amd64,x86"), Err(Error::Architecture(name)) if name == "x86");
     }
 }

@@ -41,7 +41,7 @@ pub(crate) async fn handle(
     let method = request.method().as_str().to_owned();
     let path = request.uri().path().to_owned();
     let shown = request.uri().path_and_query().map_or(path.as_str(), |both| both.as_str());
-    let shown = shown.strip_prefix("/api2/json").unwrap_or(shown).to_owned();
+    let shown = shown.trim_prefix("/api2/json").to_owned();
     let effect = cluster.faults().of_call(&method, &shown, &node);
     if effect == Some(Effect::Silence) {
         std::future::pending::<()>().await;

@@ -248,7 +248,7 @@ fn done() -> Reply {
 fn rule(query: &Parameters, sets: &BTreeMap<String, Set>) -> Result<Map<String, Value>, Reply> {
     for property in ["source", "dest"] {
         let set = query.get(property).and_then(|value| value.strip_prefix('+'));
-        let set = set.map(|set| set.strip_prefix("dc/").unwrap_or(set));
+        let set = set.map(|set| set.trim_prefix("dc/"));
         if let Some(set) = set.filter(|set| !sets.contains_key(*set)) {
             return Err(Reply::parameter(property, &format!("no such ipset '{set}'")));
         }

@@ -19,7 +19,7 @@ pub(crate) struct Place {
 
 /// Strips the directory, and replaces everything except letters, digits, `_`, `.` and `-` with `_`.
 fn normalise(name: &str) -> String {
-    let name = name.strip_suffix('\n').unwrap_or(name);
+    let name = name.trim_suffix('\n');
     let start = name.rfind(['/', '\\']).map_or(0, |at| at + 1);
     name[start..]
         .chars()

@@ -116,7 +116,7 @@ impl Vm {
 
 /// Replaces `STORAGE:GIGABYTES` and `STORAGE:cloudinit` in a drive with a new volume.
 fn allocate(id: &str, name: &str, text: &str) -> Value {
-    let drive = text.strip_prefix("file=").unwrap_or(text);
+    let drive = text.trim_prefix("file=");
     let (file, options) = drive.split_at(drive.find(',').unwrap_or(drive.len()));
     json!(match file.split_once(':') {
         Some((storage, "cloudinit")) => format!("{storage}:vm-{id}-cloudinit,media=cdrom"),

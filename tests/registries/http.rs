@@ -1,6 +1,6 @@
 //! An HTTP server on loopback with a handler function.
 
-use std::{convert::Infallible, io, net::SocketAddr, sync::Arc};
+use std::{io, net::SocketAddr, sync::Arc};
 
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, combinators::UnsyncBoxBody};
@@ -54,7 +54,7 @@ where
             connections.spawn(async move {
                 let service = service_fn(move |request| {
                     let answered = answer(request);
-                    async move { Ok::<_, Infallible>(answered.await) }
+                    async move { Ok::<_, !>(answered.await) }
                 });
                 // Clients may disconnect at any time.
                 let _ = http1::Builder::new().serve_connection(TokioIo::new(stream), service).await;

@@ -233,7 +233,7 @@ impl Tree {
         let mut command = self.command(Cli::Terragrunt, &self.live(directory))?;
         let output = command.arg("--non-interactive").args(arguments).output()?;
         serde_json::from_slice(&output.stdout).map_err(|error| {
-            let printed = String::from_utf8_lossy(&output.stderr).into_owned();
+            let printed = String::from_utf8_lossy_owned(output.stderr);
             format!("{arguments:?}: {error}: {printed}").into()
         })
     }

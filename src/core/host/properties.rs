@@ -1,5 +1,7 @@
 //! Property tests of the parsers of keys, `known_hosts` files and remote output.
 
+use std::assert_matches;
+
 use aws_lc_rs::hmac;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use property::{bytes, check, check_mutations, hex, line, mutated, one_of, port, word};
@@ -56,9 +58,9 @@ fn every_spelling_of_a_known_host_gives_the_same_verdicts() {
             verdict(&file, &host, port)
         };
         assert_eq!(of("", KEY), Verdict::Known);
-        assert!(matches!(of("", OTHER_KEY), Verdict::Changed { .. }));
-        assert!(matches!(of("@revoked ", KEY), Verdict::Revoked { .. }));
-        assert!(matches!(of("#", KEY), Verdict::Unknown { .. }));
+        assert_matches!(of("", OTHER_KEY), Verdict::Changed { .. });
+        assert_matches!(of("@revoked ", KEY), Verdict::Revoked { .. });
+        assert_matches!(of("#", KEY), Verdict::Unknown { .. });
     });
 }
 

@@ -29,7 +29,7 @@ pub fn from_slice(json: &[u8], ty: &Type) -> Result<Value, String> {
 }
 
 fn read(json: &RawValue, ty: &Type, location: &str) -> Result<Value, String> {
-    let wrong = || match location.strip_prefix('.').unwrap_or(location) {
+    let wrong = || match location.trim_prefix('.') {
         "" => format!("the value is not a {ty}"),
         location => format!("{location} is not a {ty}"),
     };

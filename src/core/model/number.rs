@@ -23,7 +23,7 @@ impl Number {
         let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, "0"));
         if !are_digits(whole)
             || !are_digits(fraction)
-            || !are_digits(exponent.strip_prefix(['+', '-']).unwrap_or(exponent))
+            || !are_digits(exponent.trim_prefix(['+', '-']))
         {
             return None;
         }

@@ -6,7 +6,6 @@
 
 use std::{
     collections::BTreeMap,
-    convert::Infallible,
     fmt::{Debug, Display},
     sync::Mutex,
     time::Duration,
@@ -340,10 +339,7 @@ async fn in_order<W: Work>(
 }
 
 /// Logs that a step is still running, with the error of its last attempt.
-async fn log_reminders(
-    step: &(impl Display + Sync),
-    last_error: &Mutex<Option<String>>,
-) -> Infallible {
+async fn log_reminders(step: &(impl Display + Sync), last_error: &Mutex<Option<String>>) -> ! {
     if !enabled!(Level::INFO) {
         std::future::pending::<()>().await;
     }

@@ -2,7 +2,6 @@
 //! command.
 
 use std::{
-    convert::Infallible,
     sync::{Mutex, OnceLock},
     time::Duration,
 };
@@ -168,7 +167,7 @@ impl Progress {
 /// Runs `report` for as long as `work` takes.
 pub(crate) async fn run_with_reporter<T>(
     work: impl Future<Output = T>,
-    report: impl Future<Output = Infallible>,
+    report: impl Future<Output = !>,
 ) -> T {
     tokio::select! {
         biased;

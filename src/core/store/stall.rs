@@ -7,7 +7,6 @@
 //! timeout.
 
 use std::{
-    convert::Infallible,
     pin::Pin,
     task::{Context, Poll},
     time::Duration,
@@ -69,12 +68,12 @@ struct Pieces {
 
 impl Body for Pieces {
     type Data = Bytes;
-    type Error = Infallible;
+    type Error = !;
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
         _: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+    ) -> Poll<Option<Result<Frame<Bytes>, !>>> {
         let size = self.rest.len().min(PIECE_BYTES);
         self.sent.send_replace(());
         Poll::Ready((size > 0).then(|| Ok(Frame::data(self.rest.split_to(size)))))

@@ -90,6 +90,8 @@ pub async fn beginning(mut response: reqwest::Response, max_bytes: usize) -> (Ve
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use tokio::{
         io::{AsyncReadExt, AsyncWriteExt},
         net::TcpListener,
@@ -117,7 +119,7 @@ mod tests {
         let response = request.send().await.expect("a response");
         let (read, end) = beginning(response, 10_000).await;
         assert_eq!(read.len(), 10_000);
-        assert!(matches!(end, End::Cut));
+        assert_matches!(end, End::Cut);
         drop(client);
         server.await.expect("the server has ended");
     }

@@ -197,7 +197,7 @@ pub(crate) fn is_for_first_start(name: &str) -> bool {
 
 /// Finds an option by any current or former name, as a flag or in the configuration file.
 fn find(name: &str) -> Option<&'static EtcdOption> {
-    let plain = name.strip_prefix("experimental-").unwrap_or(name);
+    let plain = name.trim_prefix("experimental-");
     let matches = |option: &&EtcdOption| match option.name.strip_suffix('*') {
         Some(start) => plain.starts_with(start),
         None => option.name == plain || option.names.contains(&Some(name)),

@@ -179,7 +179,7 @@ impl Resource<Config> for EtcdBackupKey {
                 Import::Identity(_) => String::new(),
             };
             let mut state = Config::default();
-            let alias = id.trim_start_matches("alias/");
+            let alias = id.trim_prefix("alias/");
             let found = match service(&state, "").await {
                 Ok(service) => service.observe_key(&format!("alias/{alias}")).await,
                 Err(diagnostics) => return Outcome::absent(diagnostics),

@@ -168,6 +168,8 @@ fn day(at_s: i64) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use cloud::Cloud;
     use formats::backup::{Encryption, JOB_FORMAT, Retention, S3, Tls};
     use store::Credentials;
@@ -237,7 +239,7 @@ mod tests {
         let bucket = bucket(&cloud).await;
         let long = Duration::from_mins(1);
         let ours = claim(&bucket, "k8s/", &job("1"), MINUTE_S, long).await;
-        assert!(matches!(ours, Ok(Turn::Ours(_))), "{ours:?}");
+        assert_matches!(ours, Ok(Turn::Ours(_)));
         let name = BackupName {
             taken_s: MINUTE_S + 2,
             cluster_id: "0123456789abcdef".to_owned(),
@@ -265,7 +267,7 @@ mod tests {
         };
         release(&bucket, &first).await;
         let second = take("2", long).await;
-        assert!(matches!(&second, Ok(Turn::Ours(claim)) if *claim != first), "{second:?}");
+        assert_matches!(&second, Ok(Turn::Ours(claim)) if *claim != first);
         // The second holder dies without releasing its claim, which then times out.
         let third = take("3", short).await;
         assert!(matches!(&third, Ok(Turn::Ours(_))) && third != second, "{third:?}");

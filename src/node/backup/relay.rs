@@ -3,7 +3,7 @@
 //! There is no claim, because deltas that overlap are harmless. A slow host keeps rewriting an
 //! empty heartbeat object, and the other hosts wait while that object is recent.
 
-use std::{convert::Infallible, time::Duration};
+use std::time::Duration;
 
 use formats::backup::{
     Deltas, Job, Listed,
@@ -67,7 +67,7 @@ pub(super) async fn wait_for_turn(
 
 /// Keeps the other hosts waiting until the future is dropped. If a heartbeat cannot be written,
 /// they only repeat the work.
-pub(super) async fn send_heartbeats(bucket: &Bucket, job: &Job) -> Infallible {
+pub(super) async fn send_heartbeats(bucket: &Bucket, job: &Job) -> ! {
     loop {
         sleep(HEARTBEAT_INTERVAL).await;
         let _ = bucket

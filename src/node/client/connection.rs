@@ -150,7 +150,7 @@ impl VersionGate {
         channel: Channel,
         request: Request<Body>,
     ) -> Result<Response<Body>, BoxError> {
-        self.check(request.uri().path().trim_start_matches("/etcdserverpb."))?;
+        self.check(request.uri().path().trim_prefix("/etcdserverpb."))?;
         Ok(channel.oneshot(request).await?)
     }
 }

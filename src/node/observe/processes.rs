@@ -132,7 +132,7 @@ fn is_dedicated(name: &str, pid: u32) -> bool {
 /// Splits NUL-terminated strings. An empty one is kept, because it is the value of the flag before
 /// it.
 pub(super) fn words(bytes: &[u8]) -> Vec<String> {
-    let words = bytes.strip_suffix(b"\0").unwrap_or(bytes).split(|byte| *byte == 0);
+    let words = bytes.trim_suffix(b"\0").split(|byte| *byte == 0);
     words.map(|word| OsStr::from_bytes(word).to_string_lossy().into_owned()).collect()
 }
 

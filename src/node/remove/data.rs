@@ -112,7 +112,7 @@ pub(super) fn remove_if_empty(root: &Root, path: &str) -> Result<(), Failed> {
 
 /// Removes a managed file somewhere under the directory `data`.
 pub(super) fn remove_file(root: &Root, data: &str, path: &str) -> Result<(), Failed> {
-    let below = path.strip_prefix(data).unwrap_or(path);
+    let below = path.trim_prefix(data);
     match Tree::find(&root.at(data))? {
         Some(data) => data.remove_below(Path::new(below.trim_start_matches('/'))),
         None => Ok(()),

@@ -179,7 +179,7 @@ pub(crate) fn all(root: &Root) -> Vec<(String, String)> {
         .map(|entry| {
             let name = entry.file_name().to_string_lossy().replace('@', "/");
             let holder = fs::read_to_string(entry.path()).unwrap_or_default();
-            (name.trim_end_matches(".lock").to_owned(), holder)
+            (name.trim_suffix(".lock").to_owned(), holder)
         })
         .collect();
     held.sort();

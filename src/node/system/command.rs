@@ -156,7 +156,7 @@ fn finish(command: Command, limit: Duration) -> Result<String, Failed> {
         })?
         .map_err(|error| not_started(&program, &error))?;
     if output.status.success() {
-        return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
+        return Ok(String::from_utf8_lossy_owned(output.stdout));
     }
     let message = format!("{command_line} failed with {}", output.status);
     Err(Failed::new(Kind::CommandFailed, program, message)

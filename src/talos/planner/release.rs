@@ -22,7 +22,7 @@ pub struct InvalidVersion(pub String, pub &'static str);
 
 fn read(text: &str, example: &'static str) -> Result<Version, InvalidVersion> {
     let plain = formats::text::trim_value(text);
-    let plain = plain.strip_prefix('v').unwrap_or(plain);
+    let plain = plain.trim_prefix('v');
     Version::parse(plain)
         .ok()
         // Build metadata needs a plus sign, which registry tags cannot contain.

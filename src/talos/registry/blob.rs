@@ -462,7 +462,7 @@ impl Upload<'_> {
 
 /// The length of the range `0-<last byte>`. `None` if it is invalid or ambiguous.
 pub(crate) fn uploaded_bytes(range: &str) -> Option<u64> {
-    let range = range.strip_prefix("bytes=").unwrap_or(range);
+    let range = range.trim_prefix("bytes=");
     let last: u64 = range.strip_prefix("0-")?.trim().parse().ok()?;
     if last > 0 { last.checked_add(1) } else { None }
 }

@@ -124,6 +124,8 @@ async fn file(
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use futures::TryStreamExt;
 
     use super::*;
@@ -150,7 +152,7 @@ mod tests {
         assert_eq!(read(&slice, size, 40).await.expect("read"), &expected[40..]);
         assert_eq!(read(&slice, size, size).await.expect("read"), b"");
         let short = read(&slice, whole.len() as u64, 0).await;
-        assert!(matches!(short, Err(Error::File { .. })), "the file is 10 bytes too short");
+        assert_matches!(short, Err(Error::File { .. }), "the file is 10 bytes too short");
     }
 
     #[tokio::test]

@@ -230,6 +230,8 @@ pub(crate) fn is_same_image(one: &ImageManifest, other: &ImageManifest) -> bool 
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use property::assert_error;
 
     use super::*;
@@ -276,7 +278,7 @@ mod tests {
     fn rejects_unsupported_manifests() {
         let schema1 = br#"{"schemaVersion":1,
             "mediaType":"application/vnd.docker.distribution.manifest.v1+json"}"#;
-        assert!(matches!(Manifest::parse(schema1.to_vec(), None), Err(ManifestError::Type { .. })));
+        assert_matches!(Manifest::parse(schema1.to_vec(), None), Err(ManifestError::Type { .. }));
         assert_error(Manifest::parse(b"<html>".to_vec(), None), "Parse");
     }
 

@@ -304,6 +304,8 @@ fn check_characters(
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn parsed(text: &str) -> (String, String, Option<String>, Option<Digest>) {
@@ -364,9 +366,6 @@ mod tests {
     #[test]
     fn a_repository_has_no_tag() {
         assert!("ghcr.io/x".parse::<Repository>().is_ok());
-        assert!(matches!(
-            "ghcr.io/x:v1".parse::<Repository>(),
-            Err(ReferenceError::NotBare { .. })
-        ));
+        assert_matches!("ghcr.io/x:v1".parse::<Repository>(), Err(ReferenceError::NotBare { .. }));
     }
 }

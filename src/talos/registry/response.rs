@@ -186,6 +186,8 @@ fn http_date(text: &str) -> Option<OffsetDateTime> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use reqwest::header::HeaderValue;
 
     use super::*;
@@ -250,13 +252,13 @@ mod tests {
             let error_body = ErrorBody::parse(body.as_bytes());
             from_body(status, None, error_body, context, "user \"u\"".into())
         };
-        assert!(matches!(kind(401, ""), Error::Unauthorised { .. }));
-        assert!(matches!(kind(403, ""), Error::Denied { .. }));
-        assert!(matches!(kind(404, ""), Error::NotFound { .. }));
-        assert!(matches!(kind(429, ""), Error::RateLimited { .. }));
-        assert!(matches!(kind(502, ""), Error::Server { .. }));
-        assert!(matches!(kind(405, ""), Error::Refused { .. }));
-        assert!(matches!(kind(302, ""), Error::Protocol { .. }));
+        assert_matches!(kind(401, ""), Error::Unauthorised { .. });
+        assert_matches!(kind(403, ""), Error::Denied { .. });
+        assert_matches!(kind(404, ""), Error::NotFound { .. });
+        assert_matches!(kind(429, ""), Error::RateLimited { .. });
+        assert_matches!(kind(502, ""), Error::Server { .. });
+        assert_matches!(kind(405, ""), Error::Refused { .. });
+        assert_matches!(kind(302, ""), Error::Protocol { .. });
         let denied = r#"{"errors":[{"code":"DENIED","message":"no"}]}"#;
         let text = kind(400, denied).to_string();
         assert_eq!(text, "failed to read: a.example denied access to user \"u\": DENIED (no)");

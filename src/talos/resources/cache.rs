@@ -361,6 +361,8 @@ pub(super) async fn blocking<T: Send + 'static>(
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     async fn slot(directory: &Path) -> LockedImage {
@@ -411,7 +413,7 @@ mod tests {
         let first = slot(directory.path()).await;
         let place = directory.path().join("images/1");
         let second = LockedImage::lock_in(place.clone(), "two".to_owned()).await;
-        assert!(matches!(second, Err(Error::Busy { by }) if by == "one"));
+        assert_matches!(second, Err(Error::Busy { by }) if by == "one");
         drop(first);
         assert!(LockedImage::lock_in(place, "two".to_owned()).await.is_ok());
     }

@@ -108,7 +108,7 @@ fn a_replaced_host_and_an_unmounted_disk_get_no_backup() -> Outcome {
 fn place(scene: &Scene, index: usize, restore: &str) -> Outcome {
     let nodes = format!("nodes = {{ \"1\" = {{ host = var.hosts[{index}] }} }}\n{restore}");
     let (before, after) = scene.main.rsplit_once("local.nodes\n").ok_or("the cluster's nodes")?;
-    let before = before.trim_end().trim_end_matches('=').trim_end().trim_end_matches("nodes");
+    let before = before.trim_end().trim_end_matches('=').trim_end().trim_suffix("nodes");
     scene.site.write("main.tf", &format!("{before}{nodes}\n{after}"))
 }
 

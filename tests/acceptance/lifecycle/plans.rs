@@ -80,7 +80,7 @@ mod soak {
         assert_eq!(apply.code, 1, "{apply}");
         apply.expect_output("Leftovers of a deleted cluster demo are on");
         let leave = command(&apply, "sudo /opt/etcd-node/current/etcd-node leave ");
-        third.root_text(&["sh", "-ec", leave.trim_start_matches("sudo ")])?;
+        third.root_text(&["sh", "-ec", leave.trim_prefix("sudo ")])?;
         site.write("main.tf", &text)?;
         site.apply()?.expect_ok();
         assert_eq!(site.state(CLUSTER)?["status"], "ready");

@@ -144,7 +144,7 @@ mod soak {
         let expected = add_backups_and_a_client(&site, &newcomer, &bucket, &expected)?;
         let commands = code(GUIDE, "## 8.", "shell")?;
         let table = code(GUIDE, "## 8.", "text")?.concat();
-        newcomer.follow(&commands[0])?.expect_output(table.trim_end_matches("...\n"));
+        newcomer.follow(&commands[0])?.expect_output(table.trim_suffix("...\n"));
         let undone = newcomer.follow(&commands[1])?;
         let in_readme = code("README.md", "## What sets it apart", "text")?.concat();
         in_readme.lines().skip(1).for_each(|line| undone.expect_output(line));

@@ -457,7 +457,7 @@ mod soak {
         assert_eq!(plan.code, 1, "{plan}");
         plan.expect_output("Another cluster demo is on");
         let leave = command(&plan, "sudo /opt/etcd-node/current/etcd-node leave ");
-        run(leave.trim_start_matches("sudo "))?;
+        run(leave.trim_prefix("sudo "))?;
         back()?;
         site.down()
     }

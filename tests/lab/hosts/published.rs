@@ -1,8 +1,8 @@
 //! The demo trusts a published provider only through its checkout.
 
-use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
+use std::{assert_matches, fs};
 
 use lab::release::published::{KEY, Published, Unusable};
 use lab::release::{Compression, pack};
@@ -75,19 +75,19 @@ impl Drop for Scene {
 fn only_a_release_that_the_committed_key_has_signed_is_used() -> Outcome {
     let scene = Scene::new()?;
     scene.sign("stranger")?;
-    assert!(matches!(scene.provider(), Err(Unusable::Signature)));
+    assert_matches!(scene.provider(), Err(Unusable::Signature));
     scene.shell(&format!("gpg --armor --export stranger > checkout/{KEY}"))?;
-    assert!(matches!(scene.provider(), Err(Unusable::Signature)), "that key is not committed");
+    assert_matches!(scene.provider(), Err(Unusable::Signature), "that key is not committed");
 
     scene.sign("maintainer")?;
     scene.shell("cp -r release signed")?;
     scene.publish("another binary")?;
     scene.shell("cp signed/*.sig release")?;
-    assert!(matches!(scene.provider(), Err(Unusable::Signature)));
+    assert_matches!(scene.provider(), Err(Unusable::Signature));
     scene.shell("cp signed/*_SHA256SUMS release")?;
-    assert!(matches!(scene.provider(), Err(Unusable::Checksum)));
+    assert_matches!(scene.provider(), Err(Unusable::Checksum));
     scene.shell("cp signed/*.zip release; rm release/*.sig")?;
-    assert!(matches!(scene.provider(), Err(Unusable::NoDownload)));
+    assert_matches!(scene.provider(), Err(Unusable::NoDownload));
 
     scene.shell("cp signed/* release")?;
     assert_eq!(scene.provider()?, "the provider");
@@ -112,10 +112,10 @@ fn a_checkout_that_differs_from_its_release_is_built() -> Outcome {
         "rm src/lib.rs",
         "echo '[profile]' > Cargo.toml",
     ] {
-        assert!(matches!(after(change)?, Err(Unusable::Changed(_))), "{change}");
+        assert_matches!(after(change)?, Err(Unusable::Changed(_)), "{change}");
     }
     let without_key = format!("git rm --quiet --cached {KEY}; git commit --quiet -m key");
-    assert!(matches!(after(&without_key)?, Err(Unusable::NoKey)));
-    assert!(matches!(after(&format!("git tag -d v{VERSION}"))?, Err(Unusable::NoTag)));
+    assert_matches!(after(&without_key)?, Err(Unusable::NoKey));
+    assert_matches!(after(&format!("git tag -d v{VERSION}"))?, Err(Unusable::NoTag));
     Ok(())
 }

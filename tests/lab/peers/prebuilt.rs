@@ -206,6 +206,8 @@ fn failed(path: &Path) -> impl FnOnce(io::Error) -> Error {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::peers::program::Program;
     use crate::tier::{Table, Tier};
@@ -216,7 +218,7 @@ mod tests {
         let url = format!("file://{}", origin.display());
         let download = Download::at(&url, name, version, Architecture::Amd64);
         let download = download.expect("a known program");
-        let release = Path::new(download.base.trim_start_matches("file://"));
+        let release = Path::new(download.base.trim_prefix("file://"));
         let encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
         let mut tar = tar::Builder::new(encoder);
         for file in files {
@@ -260,8 +262,8 @@ mod tests {
             download.fetch(origin)
         };
         // A pin overrides the release's own file.
-        assert!(matches!(fetch("3.7.5", None), Err(Error::Checksum { .. })));
-        assert!(matches!(fetch("3.0.0", Some("0123")), Err(Error::Checksum { .. })));
+        assert_matches!(fetch("3.7.5", None), Err(Error::Checksum { .. }));
+        assert_matches!(fetch("3.0.0", Some("0123")), Err(Error::Checksum { .. }));
         fetch("3.0.0", None).expect("the published archive");
     }
 

@@ -154,6 +154,8 @@ fn place(from: &Path, to: &Path, mode: u32) -> Result<(), Error> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     /// Parts with both helpers, and with providers that embed the helpers of `embedded`.
@@ -184,20 +186,17 @@ mod tests {
         assert_eq!(providers(&linux, false).expect("a trial").len(), 2);
 
         let (_directory, none) = parts(&[], &Architecture::ALL);
-        assert!(matches!(providers(&none, false), Err(Error::MissingPart(_))));
+        assert_matches!(providers(&none, false), Err(Error::MissingPart(_)));
     }
 
     #[test]
     fn rejects_a_provider_that_lacks_a_helper() {
         let (_directory, parts) = parts(&Platform::ALL, &[Architecture::Amd64]);
         let error = providers(&parts, false).expect_err("no helper for arm64");
-        assert!(
-            matches!(
+        assert_matches!(
                 &error,
                 Error::HelperNotEmbedded { helper, .. }
-                    if *helper == parts.helper(Architecture::Arm64)
-            ),
-            "{error}"
-        );
+                    if *helper == parts.helper(Architecture::Arm64),
+            "{error}");
     }
 }

@@ -10,7 +10,6 @@
 
 mod requirements;
 
-use std::convert::Infallible;
 use std::error::Error;
 use std::fs::{self, File};
 use std::io;
@@ -59,7 +58,7 @@ pub(crate) fn is_in_user_namespace() -> bool {
     map.is_ok_and(|map| map.split_whitespace().ne(["0", "0", "4294967295"]))
 }
 
-fn join(home: &Home) -> Result<Infallible, Box<dyn Error>> {
+fn join(home: &Home) -> Result<!, Box<dyn Error>> {
     let delegation = requirements::check(home)?;
     let starting = home.lock("holder")?;
     let lock_file = home.path().join("locks/namespaces");

@@ -382,6 +382,8 @@ fn in_profile(profile: &str, arguments: &[&str]) -> Result<Command, Error> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -392,6 +394,6 @@ mod tests {
             check_helper_size(helper.path())
         };
         check(114).expect("a tolerated size");
-        assert!(matches!(check(115), Err(Error::HelperTooLarge { .. })));
+        assert_matches!(check(115), Err(Error::HelperTooLarge { .. }));
     }
 }

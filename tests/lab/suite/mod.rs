@@ -231,7 +231,7 @@ fn failure(argv: String, status: Option<ExitStatus>) -> Error {
 
 #[cfg(test)]
 mod tests {
-    use std::{fs, num::NonZero, path::Path};
+    use std::{assert_matches, fs, num::NonZero, path::Path};
 
     use super::*;
     use crate::tier::{Installer, Table, Tier};
@@ -303,7 +303,7 @@ esac
     fn retries_a_test_on_hosts_once() {
         let booted = ("first.notes", "booted-hosts\n");
         let once = verdicts(&[booted, ("first.failures", "1\n")]);
-        assert!(matches!(once[..], [Verdict::Flaky(_), Verdict::Passed]), "{once:?}");
+        assert_matches!(once[..], [Verdict::Flaky(_), Verdict::Passed]);
         let twice = verdicts(&[booted, ("first.failures", "1\n2\n")]);
         assert_eq!(twice, [Verdict::Failed, Verdict::Passed]);
     }
@@ -335,7 +335,7 @@ esac
         let program = program(directory.path(), &[]);
         let tests = list([&program]).expect("a list");
         let result = run_together(&tests, &selection(), &|command| command, &Tally::of(2));
-        assert!(matches!(result, Err(Error::Failed { .. })), "{result:?}");
+        assert_matches!(result, Err(Error::Failed { .. }));
     }
 
     #[test]

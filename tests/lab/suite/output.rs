@@ -109,7 +109,7 @@ pub(super) fn cause(text: &str) -> Vec<String> {
 pub(super) fn results(suite: &str, text: &str) -> Vec<Finished> {
     let result = |line: &str| {
         let (path, rest) = line.strip_prefix("test ")?.split_once(" ... ")?;
-        let path = path.strip_suffix(" - should panic").unwrap_or(path);
+        let path = path.trim_suffix(" - should panic");
         let seconds = rest.rsplit_once('<').and_then(|(_, seconds)| {
             let seconds = seconds.strip_suffix("s>")?.parse().ok()?;
             Duration::try_from_secs_f64(seconds).ok()

@@ -165,6 +165,8 @@ impl fmt::Display for Table {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     /// The most seconds that the rows of a tier may have together. Make room by moving a test to a
@@ -247,7 +249,7 @@ mod tests {
             "full 1 a::",
         ] {
             let result = Table::parse(&format!("first 1 a::\n{row}"));
-            assert!(matches!(result, Err(Error::Row { line: 2, .. })), "{row}");
+            assert_matches!(result, Err(Error::Row { line: 2, .. }), "{row}");
         }
     }
 }

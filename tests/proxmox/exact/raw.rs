@@ -62,10 +62,7 @@ pub(crate) async fn send(
     let text = String::from_utf8(bytes)?;
     let (head, body) = text.split_once("\r\n\r\n").unwrap_or((&text, ""));
     let line = head.lines().next().unwrap_or_default();
-    Ok(Raw {
-        line: line.strip_prefix("HTTP/1.1 ").unwrap_or(line).to_owned(),
-        body: body.to_owned(),
-    })
+    Ok(Raw { line: line.trim_prefix("HTTP/1.1 ").to_owned(), body: body.to_owned() })
 }
 
 /// Sends a form with the boundary `B` to the upload of a storage of the first node.

@@ -29,7 +29,7 @@ pub(crate) fn schema(address: &str) -> &'static Block {
 
 /// The address and the attribute that a value refers to.
 pub(super) fn reference(value: &Json) -> Option<(&str, &str)> {
-    value.as_str()?.strip_prefix("${")?.strip_suffix('}')?.rsplit_once('.')
+    value.as_str()?.strip_circumfix("${", '}')?.rsplit_once('.')
 }
 
 /// The value that Core sends for a block.

@@ -1,6 +1,6 @@
 //! The jobs and records on a host, and the markers and manifests in its bucket.
 
-use std::{fs, path::Path};
+use std::{assert_matches, fs, path::Path};
 
 use formats::{
     backup::{CaMarker, Fence, Job, Listed, Manifest, Record, talos::Histories},
@@ -88,6 +88,6 @@ fn check_markers(job: &Job, objects: &str) {
         let markers: Vec<_> =
             paths.filter_map(|path| path.strip_prefix(&prefix)).map(listed).collect();
         let former = CaMarker { id: "former".to_owned(), generation: 1, installed_s: 0 };
-        assert!(matches!(former.fence(&markers, false), Fence::Superseded(_)), "{objects}");
+        assert_matches!(former.fence(&markers, false), Fence::Superseded(_), "{objects}");
     }
 }

@@ -113,7 +113,7 @@ impl Unmanaged {
             host.address()
         );
         let output = host.root(&["sh", "-ec", &script])?;
-        let text = String::from_utf8_lossy(&output.stdout).into_owned();
+        let text = String::from_utf8_lossy_owned(output.stdout);
         if output.status.success() {
             return Ok(text);
         }

@@ -150,7 +150,7 @@ impl Shop {
         let by_hand = readme.split_once("To build an image manually").ok_or("a recipe")?.1;
         let recipe = by_hand.split("```").nth(1).ok_or("commands")?;
         let (builds, rest) = recipe.split_once("crane push").ok_or("a push")?;
-        let builds = builds.trim_start_matches("shell").replace("docker ", "podman ");
+        let builds = builds.trim_prefix("shell").replace("docker ", "podman ");
         assert_eq!(builds.matches("podman run").count(), 2, "{recipe}");
         let host = self.host();
         let image = IMAGER.replace("v1.11.5", "v1.12.0");
@@ -183,7 +183,7 @@ fn printed(log: &str, file: &str) -> Vec<String> {
 fn pulled(printed: &[String]) -> Vec<String> {
     printed
         .iter()
-        .filter_map(|line| line.strip_prefix("pulling ")?.strip_suffix("..."))
+        .filter_map(|line| line.strip_circumfix("pulling ", "..."))
         .filter(|image| !image.contains("/installer-base:"))
         .map(str::to_owned)
         .collect()

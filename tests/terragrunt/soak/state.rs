@@ -47,7 +47,7 @@ fn a_unit_that_moves_takes_its_state_along_and_back() -> Outcome {
     for (old, new) in [(UNIT, moved), (moved, UNIT)] {
         let pulled = tree.json(old, &["state", "pull"])?;
         fs::write(tree.live("pulled"), pulled.to_string())?;
-        let parent = |unit: &str| tree.live(unit.trim_end_matches("/config"));
+        let parent = |unit: &str| tree.live(unit.trim_suffix("/config"));
         fs::rename(parent(old), parent(new))?;
         fs::remove_file(tree.state(old))?;
         let file = tree.live("pulled").display().to_string();

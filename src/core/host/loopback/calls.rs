@@ -1,6 +1,6 @@
 //! Calls over the channel: responses, failures, uploads, and lost or stalled connections.
 
-use std::time::Duration;
+use std::{assert_matches, time::Duration};
 
 use aws_lc_rs::digest;
 use tokio::io::AsyncReadExt;
@@ -70,7 +70,7 @@ async fn a_failure_is_typed_and_has_a_hint() {
     let request = proto::RemoveRequest::default();
     let call = node.call("Remove", |mut client| async move { client.remove(request).await });
     let error = call.await.expect_err("the sample has no such call");
-    assert!(matches!(error.kind, NodeErrorKind::Status(_)), "{error:?}");
+    assert_matches!(error.kind, NodeErrorKind::Status(_));
 }
 
 #[tokio::test]
@@ -109,7 +109,7 @@ async fn an_unreadable_archive_is_not_installed() {
     let broken = (&first_part[..]).chain(Broken);
     let error = node.install(proto::InstallHeader::default(), broken).await;
     let error = error.expect_err("the archive is broken");
-    assert!(matches!(error.kind, NodeErrorKind::Archive(_)), "{error:?}");
+    assert_matches!(error.kind, NodeErrorKind::Archive(_));
     observe(&node).await;
 }
 

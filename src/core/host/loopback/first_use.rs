@@ -1,5 +1,7 @@
 //! Trust on first use and host key aliases.
 
+use std::assert_matches;
+
 use crate::{
     Error, FirstUse, HostKeyError, KnownHosts, SshTarget,
     loopback::{
@@ -53,7 +55,7 @@ async fn enforces_a_pinned_key_of_any_type() {
     // Not even known hosts override a pin.
     let known = format!("{} {}", sshd.name(), sshd.host_key("ed25519"));
     let error = rejection(&sshd, &trusting(&sshd, &other, known)).await;
-    assert!(matches!(error, HostKeyError::ChangedSinceFirstUse { .. }), "{error}");
+    assert_matches!(error, HostKeyError::ChangedSinceFirstUse { .. }, "{error}");
     assert_eq!(other.mismatch(), Some(error));
     assert_eq!(sshd.log().matches("Accepted publickey").count(), 1);
 }
@@ -72,7 +74,7 @@ async fn a_later_pin_rejects_the_pooled_connection() {
     assert!(first_use.mismatch().is_some());
     assert_eq!(first_use.key(), Some(stored));
     let error = connections.node(&target).await.expect_err("another key");
-    assert!(matches!(error, Error::HostKey(_)), "{error}");
+    assert_matches!(error, Error::HostKey(_), "{error}");
 }
 
 #[tokio::test]
@@ -82,11 +84,11 @@ async fn rejects_a_key_that_known_hosts_contradict_or_revoke() {
     let first_use = FirstUse::default();
     let other = keygen("ed25519", &sshd.path().join("other"), "");
     let changed = trusting(&sshd, &first_use, format!("{} {other}", sshd.name()));
-    assert!(matches!(rejection(&sshd, &changed).await, HostKeyError::Changed { .. }));
+    assert_matches!(rejection(&sshd, &changed).await, HostKeyError::Changed { .. });
     assert!(first_use.key().is_none());
     first_use.pin(sshd.host_key("ed25519").parse().expect("a key"));
     let revoked = trusting(&sshd, &first_use, format!("@revoked * {}", sshd.host_key("ed25519")));
-    assert!(matches!(rejection(&sshd, &revoked).await, HostKeyError::Revoked { .. }));
+    assert_matches!(rejection(&sshd, &revoked).await, HostKeyError::Revoked { .. });
 }
 
 #[tokio::test]

@@ -1,6 +1,6 @@
 //! Known, unknown, changed, revoked, pinned and certified host keys of a real server.
 
-use std::{fs, sync::Arc};
+use std::{assert_matches, fs, sync::Arc};
 
 use crate::{
     Error, HostKey, HostKeyError, KnownHosts, SshTarget,
@@ -103,7 +103,7 @@ async fn a_revoked_key_is_refused_though_it_is_known() {
     let key = sshd.host_key("ed25519");
     let known = format!("{} {key}\n@revoked * {key}\n", sshd.name());
     let error = refused(&sshd, &knowing(&sshd, known)).await;
-    assert!(matches!(&*error, HostKeyError::Revoked { place, .. } if place.line == 2), "{error:?}");
+    assert_matches!(&*error, HostKeyError::Revoked { place, .. } if place.line == 2);
 }
 
 #[tokio::test]
@@ -132,10 +132,10 @@ async fn each_kind_of_revocation_also_refuses_a_pinned_key() {
     };
     for source in sources("own", &own) {
         let error = refused(&sshd, &pinned(source)).await;
-        assert!(matches!(&*error, HostKeyError::Revoked { .. }), "{error:?}");
+        assert_matches!(&*error, HostKeyError::Revoked { .. });
     }
     let error = refused(&sshd, &pinned(KnownHosts::RevokedKeys(path("absent")))).await;
-    assert!(matches!(&*error, HostKeyError::RevocationsUnreadable { .. }), "{error:?}");
+    assert_matches!(&*error, HostKeyError::RevocationsUnreadable { .. });
     for source in sources("other", other.trim()) {
         pool(&sshd).node(&pinned(source)).await.expect("another key is revoked");
     }
@@ -232,7 +232,7 @@ async fn reads_known_hosts_as_editors_save_them() {
     let line = format!("{} {key}\r\n", sshd.name());
     let revoking = format!("\u{feff}@revoked * {key}\n{line}");
     let error = refused(&sshd, &knowing(&sshd, revoking)).await;
-    assert!(matches!(&*error, HostKeyError::Revoked { .. }), "{error:?}");
+    assert_matches!(&*error, HostKeyError::Revoked { .. });
     let marked = format!("\u{feff}{line}");
     for (name, bytes) in [
         ("tabs", line.replace(' ', " \t").into_bytes()),

@@ -1,6 +1,6 @@
 //! Authentication against a real server, directly and through jump hosts.
 
-use std::{fs, process::Stdio};
+use std::{assert_matches, fs, process::Stdio};
 
 use property::assert_error;
 use tokio::io::{AsyncBufReadExt, BufReader};
@@ -206,17 +206,12 @@ async fn a_failing_bastion_is_named() {
     let error = pool(&last).node(&untrusted).await.expect_err("the bastion is not trusted");
     let Error::Bastion { bastion, host, source } = &error else { panic!("{error:?}") };
     assert_eq!((bastion.as_str(), host.as_str()), ("localhost", "127.0.0.1"));
-    assert!(
-        matches!(&**source, Error::HostKey(key) if matches!(**key, HostKeyError::Unknown { .. }))
-    );
+    assert_matches!(&**source, Error::HostKey(key) if matches!(**key, HostKeyError::Unknown { .. }));
 
     let mut nowhere = through(|_| {});
     nowhere.port = 1;
     let error = pool(&last).node(&nowhere).await.expect_err("nothing listens there");
-    assert!(
-        matches!(&error, Error::Forward { bastion, port: 1, .. } if bastion == "127.0.0.1"),
-        "{error:?}"
-    );
+    assert_matches!(&error, Error::Forward { bastion, port: 1, .. } if bastion == "127.0.0.1");
     assert!(error.is_unreachable());
 
     let closed = Sshd::with(|_| "AllowTcpForwarding no".to_owned()).await;
@@ -225,7 +220,7 @@ async fn a_failing_bastion_is_named() {
     profile.bastion = Some(self::bastion(&closed));
     target.profile = profile.into();
     let error = pool(&last).node(&target).await.expect_err("forwarding is forbidden");
-    assert!(matches!(&error, Error::Forward { why, .. } if why.contains("forbidden")), "{error:?}");
+    assert_matches!(&error, Error::Forward { why, .. } if why.contains("forbidden"));
 }
 
 #[tokio::test]

@@ -4,7 +4,6 @@
 //! fails, `Install` counts, and `ShareHelper` serves a script that fails.
 
 use std::{
-    convert::Infallible,
     io,
     pin::Pin,
     sync::atomic::{AtomicBool, Ordering},
@@ -53,9 +52,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         tokio_stream::once(Ok::<_, io::Error>(stream)),
         tokio_stream::pending(),
     );
-    let service = service_fn(|request: http::Request<Body>| async move {
-        Ok::<_, Infallible>(answer(request).await)
-    });
+    let service =
+        service_fn(|request: http::Request<Body>| async move { Ok::<_, !>(answer(request).await) });
     tokio::select! {
         served = Server::builder().serve_with_incoming(service, incoming) => served?,
         // The only sender is dropped with the stream.

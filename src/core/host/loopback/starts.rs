@@ -1,7 +1,7 @@
 //! Launching the helper through a real server: banners, forced commands, missing tools and
 //! corruption.
 
-use std::{fs, os::unix::fs::symlink, path::Path, time::Duration};
+use std::{assert_matches, fs, os::unix::fs::symlink, path::Path, time::Duration};
 
 use futures::future::join_all;
 use property::assert_error;
@@ -177,10 +177,7 @@ async fn reports_a_build_without_helpers() {
     let sshd = Sshd::start().await;
     let pool = Pool::with_cache(HelperSource::default(), "tests", &sshd.cache());
     let error = pool.node(&target(&sshd)).await.expect_err("no helper");
-    assert!(
-        matches!(&error, Error::NoHelper { available, .. } if available.is_empty()),
-        "{error:?}"
-    );
+    assert_matches!(&error, Error::NoHelper { available, .. } if available.is_empty());
     assert!(error.hint().contains("ETCD_NODE_PATH"));
 }
 
@@ -192,7 +189,7 @@ async fn distinguishes_closed_ports_timeouts_and_unknown_names() {
     let mut closed = target(&sshd);
     closed.port = 1;
     let error = pool.node(&closed).await.expect_err("nothing listens");
-    assert!(matches!(error, Error::Refused { port: 1, .. }), "{error:?}");
+    assert_matches!(error, Error::Refused { port: 1, .. });
 
     let proxy = Proxy::start(sshd.port()).await;
     proxy.stall();
@@ -203,7 +200,7 @@ async fn distinguishes_closed_ports_timeouts_and_unknown_names() {
     let began = tokio::time::Instant::now();
     for answer in join_all((0..10).map(|_| pool.node(&silent))).await {
         let error = answer.expect_err("nothing answers");
-        assert!(matches!(error, Error::Timeout { doing: "exchanging keys", .. }), "{error:?}");
+        assert_matches!(error, Error::Timeout { doing: "exchanging keys", .. });
         assert!(error.is_unreachable() && error.is_transient() && error.hint().contains("MTU"));
     }
     assert!(began.elapsed() < Duration::from_millis(2900), "{:?}", began.elapsed());
@@ -212,7 +209,7 @@ async fn distinguishes_closed_ports_timeouts_and_unknown_names() {
     nameless.host = "no-such-host.invalid".to_owned();
     let error = pool.node(&nameless).await.expect_err("no address");
     // Without a name server there is no answer at all.
-    assert!(matches!(error, Error::Resolve { .. } | Error::Timeout { .. }), "{error:?}");
+    assert_matches!(error, Error::Resolve { .. } | Error::Timeout { .. });
     assert!(error.is_unreachable());
 }
 
@@ -233,7 +230,7 @@ async fn shortens_the_timeout_after_a_timeout_and_still_reconnects() {
     silent.port = proxy.port();
     for limit in [3, 2] {
         let error = pool.node(&silent).await.expect_err("nothing answers");
-        assert!(matches!(error, Error::Timeout { seconds, .. } if seconds == limit), "{error:?}");
+        assert_matches!(error, Error::Timeout { seconds, .. } if seconds == limit);
     }
     proxy.reconnect();
     pool.node(&silent).await.expect("it is back");
@@ -254,7 +251,7 @@ async fn a_host_that_accepts_the_connection_keeps_the_whole_timeout() {
         .reach(&slow, crate::Patience::BriefUnlessRecentlyFailed)
         .await
         .expect_err("nothing answers");
-    assert!(matches!(error, Error::Timeout { seconds: 2, .. }), "{error:?}");
+    assert_matches!(error, Error::Timeout { seconds: 2, .. });
 }
 
 #[tokio::test]
@@ -273,7 +270,7 @@ async fn stop_cancels_pending_connections() {
     });
     pool.stop();
     let error = connecting.await.expect("no panic").expect_err("it was stopped");
-    assert!(matches!(error, Error::Stopped { .. }), "{error:?}");
+    assert_matches!(error, Error::Stopped { .. });
 }
 
 #[tokio::test]

@@ -104,6 +104,8 @@ impl Question for ReadRbacRequest {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::proto::{EtcdQuery, FileQuery};
 
@@ -136,7 +138,7 @@ mod tests {
     #[test]
     fn a_response_is_used_once() {
         let (asked, mut report) = (request(&["/b"], false), report(REVISION));
-        assert!(matches!(asked.take(&mut report, Duration::ZERO), Some(Ok(_))));
+        assert_matches!(asked.take(&mut report, Duration::ZERO), Some(Ok(_)));
         assert!(asked.take(&mut report, Duration::ZERO).is_none());
     }
 
@@ -150,7 +152,7 @@ mod tests {
             (request(&["/a"], false), REVISION - 1),
         ] {
             let answer = asked.take(&mut report(revision), Duration::ZERO);
-            assert!(matches!(answer, Some(Err(NodeErrorKind::NotReported(_)))), "{asked:?}");
+            assert_matches!(answer, Some(Err(NodeErrorKind::NotReported(_))));
         }
     }
 }

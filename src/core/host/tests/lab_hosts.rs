@@ -9,6 +9,7 @@
 )]
 
 use std::{
+    assert_matches,
     path::{Path, PathBuf},
     sync::Arc,
     time::{Duration, Instant},
@@ -191,16 +192,10 @@ async fn recognises_the_errors_of_sudo() {
     let outsider = &lab.hosts()[2];
     let refused = refusal(&plain(outsider), helpers()).await;
     // sudo authenticates before it authorises.
-    assert!(
-        matches!(refused, Refusal::SudoPasswordNeeded | Refusal::SudoNotAllowed),
-        "{refused:?}"
-    );
+    assert_matches!(refused, Refusal::SudoPasswordNeeded | Refusal::SudoNotAllowed);
     root(outsider, "echo 'ops ALL=(root) NOPASSWD: /bin/true' >/etc/sudoers.d/only-true");
     let refused = refusal(&plain(outsider), helpers()).await;
-    assert!(
-        matches!(refused, Refusal::SudoPasswordNeeded | Refusal::SudoNotAllowed),
-        "{refused:?}"
-    );
+    assert_matches!(refused, Refusal::SudoPasswordNeeded | Refusal::SudoNotAllowed);
 
     let host = &lab.hosts()[3];
     // The password is not sent unless sudo asks for it.
@@ -253,7 +248,7 @@ async fn recognises_logins_without_a_shell_and_talks_past_chatty_ones() {
          /home/ops/.ssh/authorized_keys",
     );
     let refused = refusal(&target, helpers()).await;
-    assert!(matches!(refused, Refusal::Unknown), "{refused:?}");
+    assert_matches!(refused, Refusal::Unknown);
     down(lab);
 }
 
@@ -352,6 +347,8 @@ async fn keeps_three_helpers_and_the_one_that_timers_use() {
 }
 
 mod soak {
+    use std::assert_matches;
+
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
@@ -381,10 +378,7 @@ mod soak {
             let other = Helper::embedded(Architecture::Arm64, b"", &"0".repeat(64));
             let error = Pool::new(HelperSource::new(vec![other]), "tests").node(&target).await;
             let error = error.expect_err("no helper for this machine");
-            assert!(
-                matches!(&error, Error::NoHelper { machine, .. } if machine == "x86_64"),
-                "{error:?}"
-            );
+            assert_matches!(&error, Error::NoHelper { machine, .. } if machine == "x86_64");
             pool().node(&target).await.expect("all is well again");
         }
         down(lab);

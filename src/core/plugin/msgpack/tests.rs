@@ -1,5 +1,7 @@
 //! Tests against go-cty's output.
 
+use std::assert_matches;
+
 use model::{Number, Refinement, json};
 use property::assert_error;
 
@@ -120,13 +122,13 @@ fn rejects_excessive_nesting() {
         ty = Type::list(ty);
     }
     let bytes = vec![0x91; DEPTH_LIMIT + 2];
-    assert!(matches!(decode(&bytes, &ty), Err(DecodeError::TooDeep)));
+    assert_matches!(decode(&bytes, &ty), Err(DecodeError::TooDeep));
     // A dynamic value whose type is recursively dynamic.
     let mut bytes = Vec::new();
     for _ in 0..100_000 {
         bytes.extend_from_slice(b"\x92\xc4\x09\"dynamic\"");
     }
-    assert!(matches!(decode(&bytes, &Type::Dynamic), Err(DecodeError::TooDeep)));
+    assert_matches!(decode(&bytes, &Type::Dynamic), Err(DecodeError::TooDeep));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-use std::{collections::VecDeque, fmt, future::pending};
+use std::{assert_matches, collections::VecDeque, fmt, future::pending};
 
 use tokio::sync::Notify;
 
@@ -69,14 +69,14 @@ const B: &[Step] = &[Step("b", 1)];
 async fn stops_waves_that_undo_each_other() {
     let waves = [A, B, A, B, A, B, A, B];
     let error = run_all(&waves, Ensure::Updated).await.expect_err("it goes in circles");
-    assert!(matches!(error, Error::Stuck(Step("a", 1))), "{error}");
+    assert_matches!(error, Error::Stuck(Step("a", 1)), "{error}");
     let done = run_all(&[A, B, A, B], Ensure::Updated).await.expect("it came to an end");
     assert_eq!(done, 4);
     // Repeating a step that changes nothing counts as waiting.
     let done = run_all(&waves, Ensure::NotNeeded).await.expect("nothing was done");
     assert_eq!(done, 0);
     let error = run_all(&[A, A], Ensure::Updated).await.expect_err("it did not help");
-    assert!(matches!(error, Error::Stuck(_)), "{error}");
+    assert_matches!(error, Error::Stuck(_), "{error}");
 }
 
 #[tokio::test]

@@ -156,7 +156,7 @@ impl ConfigFile {
             )
         })?;
         if output.status.success() {
-            return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
+            return Ok(String::from_utf8_lossy_owned(output.stdout));
         }
         let errors = String::from_utf8_lossy(&output.stderr);
         let errors = errors.replace(&copy.path().display().to_string(), &path);
@@ -305,7 +305,7 @@ fn split_paths(text: &str) -> Vec<PathBuf> {
 
 /// `[ssh://][user@]host[:port]`, with an address possibly in brackets.
 fn parse_jump(hop: &str) -> Query {
-    let hop = hop.trim().trim_start_matches("ssh://");
+    let hop = hop.trim().trim_prefix("ssh://");
     let (user, address) = match hop.rsplit_once('@') {
         Some((user, address)) => (Some(user.to_owned()), address),
         None => (None, hop),

@@ -54,8 +54,7 @@ impl Keys {
     pub fn recipients(&self) -> Vec<String> {
         let entries = |text: &String| {
             let text = normalize(text);
-            let lines =
-                text.lines().map(|line| trim_value(line).trim_start_matches("Public key: "));
+            let lines = text.lines().map(|line| trim_value(line).trim_prefix("Public key: "));
             let keys = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
             let keys: Vec<String> = keys.map(str::to_owned).collect();
             // An entry without a key is an error, and must not shorten the list.

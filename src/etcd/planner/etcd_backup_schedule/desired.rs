@@ -78,7 +78,7 @@ impl Cluster {
     /// Its name in messages and in the units' descriptions.
     pub fn label(&self) -> String {
         match &self.ca_directory {
-            Some(_) => format!("CA {}", self.name.as_str().trim_start_matches("ca-")),
+            Some(_) => format!("CA {}", self.name.as_str().trim_prefix("ca-")),
             None if self.talos.is_some() => format!("Talos cluster {}", self.name),
             None => format!("etcd cluster {}", self.name),
         }

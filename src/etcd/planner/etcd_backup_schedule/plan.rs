@@ -44,6 +44,8 @@ pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
 #[cfg(test)]
 #[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
 mod tests {
+    use std::assert_matches;
+
     use expect_test::{Expect, expect};
     use formats::unit_state::{ActiveState, UnitFileState};
 
@@ -375,7 +377,7 @@ mod tests {
     fn removes_the_timer_of_a_disabled_restore_test() {
         let before = Desired { rehearsal: Some((key("2"), "weekly".to_owned())), ..desired() };
         let (steps, _) = plan(&desired(), &observe(applied(&before)));
-        assert!(matches!(&steps[..], [Step::Install { node, .. }] if *node == key("2")));
+        assert_matches!(&steps[..], [Step::Install { node, .. }] if *node == key("2"));
         let timer = Item::Absent("/etc/systemd/system/etcd-rehearsal-k8s.timer".to_owned());
         assert!(installed(&desired(), &key("2")).contains(&timer));
         assert!(!installed(&before, &key("2")).contains(&timer));

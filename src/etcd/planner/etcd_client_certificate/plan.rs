@@ -65,6 +65,8 @@ pub fn unannounced_reload(view: &View) -> Option<String> {
 #[cfg(test)]
 #[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
 mod tests {
+    use std::assert_matches;
+
     use expect_test::expect;
     use formats::unit_state::ActiveState;
 
@@ -136,7 +138,7 @@ mod tests {
         "fedcba9876543210.k8s.client.etcd.internal".clone_into(&mut desired.cluster.client_name);
         let (steps, _) = plan(&desired, &observed);
         assert_eq!(steps.len(), 1, "{steps:?}");
-        assert!(matches!(steps[0], Step::Issue { .. }));
+        assert_matches!(steps[0], Step::Issue { .. });
         assert_ne!(desired.status(&observed), "ready");
     }
 
@@ -146,7 +148,7 @@ mod tests {
         for name in ["patroni", ""] {
             let desired = Desired { common_name: name.to_owned(), ..desired() };
             let (steps, _) = plan(&desired, &observed);
-            assert!(matches!(steps[..], [Step::Issue { .. }]), "{steps:?}");
+            assert_matches!(steps[..], [Step::Issue { .. }]);
             assert_eq!(plan(&desired, &observation_of(host(&desired))).0, []);
         }
     }
@@ -192,7 +194,7 @@ mod tests {
         let unit = host.units.get_mut("etcd-client-apiserver-reload.path").expect("it");
         unit.active_state = ActiveState::Inactive;
         let (steps, _) = plan(&desired, &observation_of(host));
-        assert!(matches!(steps[..], [Step::Reload { is_resumed: true, .. }]), "{steps:?}");
+        assert_matches!(steps[..], [Step::Reload { is_resumed: true, .. }]);
     }
 
     #[test]
@@ -211,7 +213,7 @@ mod tests {
     fn a_reload_unit_that_is_unset_is_removed() {
         let before = Desired { reload_unit: Some("haproxy.service".to_owned()), ..desired() };
         let (steps, _) = plan(&desired(), &observation_of(host(&before)));
-        assert!(matches!(steps[..], [Step::Install { .. }]), "{steps:?}");
+        assert_matches!(steps[..], [Step::Install { .. }]);
     }
 
     #[test]

@@ -99,8 +99,7 @@ fn for_clients(
 
 /// The cluster name and node key in a unit name of the form `etcd-CLUSTER-KEY.service`.
 fn names_in_unit(unmanaged: &UnmanagedMember) -> Option<(&str, &str)> {
-    let (name, key) =
-        unmanaged.unit.strip_prefix("etcd-")?.strip_suffix(".service")?.rsplit_once('-')?;
+    let (name, key) = unmanaged.unit.strip_circumfix("etcd-", ".service")?.rsplit_once('-')?;
     (Name::parse(name).is_ok() && NodeKey::parse(key).is_ok()).then_some((name, key))
 }
 

@@ -33,7 +33,7 @@ impl Tool {
         let has_path_under = |path: &str| options.values().any(|value| value.starts_with(path));
         let has_argument = |path: &str| process.arguments.iter().any(|word| word.ends_with(path));
         let reads = |path: &str| process.environment_files.iter().any(|file| file == path);
-        let unit = process.unit.trim_end_matches(".service");
+        let unit = process.unit.trim_suffix(".service");
         if process.is_contained {
             let is_kubeadm = has_path_under("/etc/kubernetes/pki/etcd");
             return if is_kubeadm { Self::Kubeadm } else { Self::Container };
@@ -42,7 +42,7 @@ impl Tool {
             return Self::EtcdAnsible;
         }
         // The binary may have been upgraded since the process started.
-        match process.executable.trim_end_matches(" (deleted)") {
+        match process.executable.trim_suffix(" (deleted)") {
             _ if unit != "etcd" => Self::Unknown,
             _ if has_path_under("/etc/ssl/etcd/ssl/") => Self::Kubespray,
             "/opt/kube/bin/etcd" => Self::Kubeasz,

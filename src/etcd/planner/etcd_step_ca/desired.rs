@@ -348,7 +348,7 @@ fn read_may_issue(config: &Config, diagnostics: &mut Diagnostics) -> BTreeMap<St
             diagnostics.error(Config::MAY_ISSUE, "Invalid cluster name", format!("{error}."));
         }
         for user in users {
-            if !system_user::is_name(user.strip_prefix('%').unwrap_or(user)) {
+            if !system_user::is_name(user.trim_prefix('%')) {
                 let detail = format!(
                     "{user:?} is neither a user such as \"ada\" nor a group such as \"%oncall\"."
                 );

@@ -107,6 +107,8 @@ impl StateAge {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::{
         name::NodeKey,
@@ -123,7 +125,7 @@ mod tests {
     #[test]
     fn a_state_that_is_behind_may_revert_only_what_is_harmless() {
         let check = |irreversible| age(Some(2)).check("", "", Some(&digests("c2", irreversible)));
-        assert!(matches!(&check(Some("members")).0[..], [warning] if !warning.is_error()));
+        assert_matches!(&check(Some("members")).0[..], [warning] if !warning.is_error());
         assert!(check(Some("other members")).has_errors() && check(None).has_errors());
     }
 

@@ -90,7 +90,7 @@ const NEUTRAL: [(&str, &str); 5] = [
 /// Whether a member is known to do without this option. Any other one may keep someone out, or be
 /// what a client depends on.
 pub(crate) fn is_harmless_to_drop(name: &str, value: &str) -> bool {
-    let name = name.trim_start_matches("experimental-");
+    let name = name.trim_prefix("experimental-");
     let matches = |pattern: &&str| match pattern.strip_suffix('*') {
         Some(start) => name.starts_with(start),
         None => *pattern == name,

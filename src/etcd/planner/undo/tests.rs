@@ -1,4 +1,4 @@
-use std::collections::BTreeMap;
+use std::{assert_matches, collections::BTreeMap};
 
 use formats::etcd::alarm::Alarm;
 
@@ -135,8 +135,8 @@ fn only_the_healthy_cluster_of_a_current_state_is_written_to() {
         forced.members.truncate(1);
         (forced.members[0].id, forced.member_id, forced.leader_id) = (7, 7, 7);
     });
-    assert!(matches!(split, Err(Refusal::SplitBrain { .. })), "{split:?}");
-    assert!(matches!(destination(&without_quorum), Err(Refusal::Unavailable { .. })));
+    assert_matches!(split, Err(Refusal::SplitBrain { .. }));
+    assert_matches!(destination(&without_quorum), Err(Refusal::Unavailable { .. }));
     let replaced = destination(&|facts| {
         host_mut(facts, "3").owner.as_mut().expect("an owner").id = "another".to_owned();
     });
@@ -154,7 +154,7 @@ fn only_the_healthy_cluster_of_a_current_state_is_written_to() {
     });
     assert_eq!(outdated, Err(Refusal::OutdatedState("ci".to_owned())));
     let full = destination(&|facts| etcd_mut(facts, "2").alarms.push((1, Alarm::NoSpace)));
-    assert!(matches!(full, Err(Refusal::Alarm { .. })));
+    assert_matches!(full, Err(Refusal::Alarm { .. }));
 }
 
 #[test]

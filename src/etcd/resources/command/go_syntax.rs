@@ -46,7 +46,7 @@ pub(super) fn normalize(definition: &Command, arguments: &[&str]) -> Vec<String>
             normalized.push(argument.to_owned());
             continue;
         }
-        let flag = flag.strip_prefix('-').unwrap_or(flag);
+        let flag = flag.trim_prefix('-');
         let takes_value = command
             .get_arguments()
             .any(|known| known.get_long() == Some(flag) && known.get_action().takes_values());

@@ -159,13 +159,15 @@ fn installation_override(home: &Path) -> Option<PathBuf> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
     fn refuses_a_build_without_a_helper() -> io::Result<()> {
         let directory = tempfile::tempdir()?;
         let result = run(Some(directory.path()), &HelperSource::default());
-        assert!(matches!(result, Err(Error::NoHelper)), "{result:?}");
+        assert_matches!(result, Err(Error::NoHelper));
         assert_eq!(fs::read_dir(directory.path())?.count(), 0);
         Ok(())
     }

@@ -131,6 +131,8 @@ fn find_states(directory: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -151,15 +153,14 @@ mod tests {
         let names: Vec<_> =
             names.map(|name| name.expect("inside the directory").display().to_string()).collect();
         assert_eq!(names, ["a/x.tfstate", "b/terraform.tfstate"]);
-        assert!(matches!(
+        assert_matches!(
             state_files(&directory.path().join("a/.terraform/..")),
-            Ok(found) if found.len() == 1
-        ));
+            Ok(found) if found.len() == 1);
         fs::create_dir(directory.path().join("empty")).expect("created");
-        assert!(matches!(
+        assert_matches!(
             state_files(&directory.path().join("empty")),
             Err(Error::EmptyDirectory(_))
-        ));
+        );
     }
 
     #[test]

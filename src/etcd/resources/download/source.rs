@@ -29,7 +29,7 @@ impl Source {
         if Endpoint::split(trim_value(mirror)).is_some() {
             Self::Mirror(trim_value(mirror).trim_end_matches('/').to_owned())
         } else {
-            Self::Directory(PathBuf::from(mirror.strip_prefix("file://").unwrap_or(mirror)))
+            Self::Directory(PathBuf::from(mirror.trim_prefix("file://")))
         }
     }
 

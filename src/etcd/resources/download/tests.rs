@@ -1,6 +1,7 @@
 //! Tests of archives from a directory and over HTTP, including server failures.
 
 use std::{
+    assert_matches,
     io::{BufRead, BufReader, Write},
     net::TcpListener,
     sync::Mutex as Shared,
@@ -77,7 +78,7 @@ fn server(files: Vec<(String, u16, Vec<u8>, usize)>) -> (String, Requests) {
             let mut lines = BufReader::new(stream.try_clone().expect("a socket")).lines();
             let first = lines.next().and_then(Result::ok).unwrap_or_default();
             while lines.next().is_some_and(|line| line.is_ok_and(|line| !line.is_empty())) {}
-            let request = first.trim_end_matches(" HTTP/1.1").to_owned();
+            let request = first.trim_suffix(" HTTP/1.1").to_owned();
             let (method, path) = request.split_once(' ').unwrap_or_default();
             let missing = (String::new(), 404, Vec::new(), 0);
             let found = files.iter().find(|(file, ..)| path.ends_with(file));
@@ -219,7 +220,7 @@ async fn a_known_checksum_overrides_the_mirrors_checksum_file() {
         downloads.offers(&release(), None).await,
     ] {
         let error = error.expect_err("over plain HTTP");
-        assert!(matches!(error, Error::Unverified { .. }), "{error}");
+        assert_matches!(error, Error::Unverified { .. }, "{error}");
     }
     assert_eq!(requests(), before, "nothing was fetched");
     let secure = Source::parse("https://mirror.example/etcd");

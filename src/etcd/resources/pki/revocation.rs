@@ -137,7 +137,7 @@ async fn inspect(
         let why = "the cluster value does not describe this member".to_owned();
         return Ok((Delivery::Failed(why), BTreeSet::new()));
     };
-    let stem = member.tls.certificate_file.trim_end_matches("client.crt");
+    let stem = member.tls.certificate_file.trim_suffix("client.crt");
     let certificates = Role::ALL.map(|role| CertificateQuery {
         path: format!("{stem}{role}.crt"),
         ..CertificateQuery::default()

@@ -40,7 +40,7 @@ pub(super) fn latest(files: &[Listed], own: Option<&BackupName>) -> Result<Optio
 /// Locates a path below the cluster's folder, a key in the bucket, or an `s3://` URL.
 pub(super) async fn in_bucket(bucket: Bucket, folder: &str, from: &str) -> Place {
     let url = format!("s3://{}/", bucket.name());
-    let key = from.strip_prefix(&url).unwrap_or(from);
+    let key = from.trim_prefix(&url);
     let in_folder = format!("{folder}{from}");
     let is_dated = from.matches('/').count() == 2 && FileName::parse(from).is_some();
     // If neither exists, the error names the more likely one.

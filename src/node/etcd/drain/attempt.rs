@@ -231,6 +231,8 @@ async fn stop_all(root: &Root, running: &[Running], down: &[Member]) -> Result<(
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use formats::name::Name;
 
     use super::*;
@@ -261,7 +263,7 @@ mod tests {
             EtcdFact { linearizable: false, ..healthy.clone() },
             EtcdFact { alarms, ..healthy },
         ] {
-            assert!(matches!(check_own_view(&member, &fact), Err(Outcome::NotNow(_))), "{fact:?}");
+            assert_matches!(check_own_view(&member, &fact), Err(Outcome::NotNow(_)));
         }
     }
 }

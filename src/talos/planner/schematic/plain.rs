@@ -46,7 +46,7 @@ pub(super) fn is_yaml_1_1_scalar(text: &str) -> bool {
 
 /// `12:30:45` and the like, with an optional fraction.
 fn is_sexagesimal(text: &str) -> bool {
-    let text = text.strip_prefix(['+', '-']).unwrap_or(text);
+    let text = text.trim_prefix(['+', '-']);
     let (text, fraction) = text.split_once('.').unwrap_or((text, ""));
     let digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
     let mut parts = text.split(':');
@@ -71,7 +71,7 @@ fn number(text: &str) -> Plain {
     if let Some(number) = integer(&plain) {
         return number;
     }
-    let unsigned = plain.strip_prefix(['+', '-']).unwrap_or(&plain);
+    let unsigned = plain.trim_prefix(['+', '-']);
     if is_decimal(unsigned.as_bytes()) {
         return float(&plain);
     }

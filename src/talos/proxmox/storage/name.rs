@@ -62,7 +62,7 @@ pub enum NameError {
 /// The name under which the server stores a file: without a directory, and with `_` for every
 /// character except ASCII letters, digits, `_`, `.` and `-`.
 pub fn normalise_file_name(name: &str) -> String {
-    let name = name.strip_suffix('\n').unwrap_or(name);
+    let name = name.trim_suffix('\n');
     let name = name.rsplit(['/', '\\']).next().unwrap_or(name);
     name.chars()
         .map(

@@ -1,5 +1,7 @@
 //! One file to several storages.
 
+use std::assert_matches;
+
 use proxmox::{
     ContentKind, Distribution, ErrorKind, NodeStorage, Outcome as Placing, Transfer, distribute,
 };
@@ -137,7 +139,7 @@ async fn does_not_retry_a_source_error_on_other_nodes() {
     assert_eq!(outcomes.len(), 3);
     for outcome in &outcomes {
         let error = outcome.result.as_ref().expect_err("it ends early");
-        assert!(matches!(error.kind(), ErrorKind::Source { .. }), "{}", describe(error));
+        assert_matches!(error.kind(), ErrorKind::Source { .. }, "{}", describe(error));
     }
     assert!(server.count("POST", "/upload") <= 1);
 }

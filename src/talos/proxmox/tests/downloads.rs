@@ -1,6 +1,9 @@
 //! Downloads by a node.
 
-use std::sync::{Arc, Mutex};
+use std::{
+    assert_matches,
+    sync::{Arc, Mutex},
+};
 
 use proxmox::{Client, ContentKind, Download, Error, ErrorKind, Volume, Watch};
 use proxmox_server::{Files, TaskEnd};
@@ -61,13 +64,10 @@ async fn keeps_an_identical_file_and_rejects_a_different_one() -> Outcome {
     for sha256 in [None, Some(sha256(b"CONTENT"))] {
         request.sha256 = sha256;
         let error = fetch(&client, &request).await.expect_err("another file is there");
-        assert!(
-            matches!(
-                error.kind(), ErrorKind::Exists { volume_id, .. } if volume_id == "local:iso/x.iso"
-            ),
+        assert_matches!(
+                error.kind(), ErrorKind::Exists { volume_id, .. } if volume_id == "local:iso/x.iso",
             "{}",
-            describe(&error)
-        );
+            describe(&error));
         assert!(
             describe(&error).starts_with("failed to download x.iso to storage local on node pve02"),
             "{}",
@@ -85,7 +85,7 @@ async fn discards_a_download_with_the_wrong_checksum() -> Outcome {
     let mut request = download(files.url("x.iso"));
     request.sha256 = Some(sha256(b"content"));
     let error = fetch(&client(&server), &request).await.expect_err("the checksum differs");
-    assert!(matches!(error.kind(), ErrorKind::Checksum { .. }), "{}", describe(&error));
+    assert_matches!(error.kind(), ErrorKind::Checksum { .. }, "{}", describe(&error));
     assert!(server.files().is_empty());
     Ok(())
 }
@@ -119,7 +119,7 @@ async fn an_interrupted_download_leaves_nothing() -> Outcome {
     server.end_task("download", TaskEnd::Halfway("Read error at byte 524288".to_owned()));
     let error =
         fetch(&client(&server), &download(files.url("x.iso"))).await.expect_err("it breaks");
-    assert!(matches!(error.kind(), ErrorKind::Task { .. }), "{}", describe(&error));
+    assert_matches!(error.kind(), ErrorKind::Task { .. }, "{}", describe(&error));
     assert!(server.files().is_empty());
     Ok(())
 }

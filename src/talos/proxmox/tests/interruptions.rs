@@ -1,7 +1,7 @@
 //! Interrupted transfers and their cleanup.
 
 use std::{
-    io,
+    assert_matches, io,
     sync::{
         Arc,
         atomic::{AtomicU32, Ordering},
@@ -56,7 +56,7 @@ async fn restarts_an_interrupted_upload_up_to_the_limit() -> Outcome {
         .upload(&request, &source(&bytes), None)
         .await
         .expect_err("it is cut each time");
-    assert!(matches!(error.kind(), ErrorKind::Interrupted { .. }), "{}", describe(&error));
+    assert_matches!(error.kind(), ErrorKind::Interrupted { .. }, "{}", describe(&error));
     assert_eq!(server.count("POST", "/upload"), 3);
     Ok(())
 }
@@ -111,7 +111,7 @@ async fn reports_leftovers_after_a_lost_response() {
         .upload(&upload("pve01", "local", "x.iso"), &source(b"content"), None)
         .await
         .expect_err("the answer is lost");
-    assert!(matches!(error.kind(), ErrorKind::Interrupted { .. }), "{}", describe(&error));
+    assert_matches!(error.kind(), ErrorKind::Interrupted { .. }, "{}", describe(&error));
     // The copy task may have finished by now, or may not have started.
     let whole = Leftover::Remains("local:iso/x.iso".to_owned());
     assert!([whole, Leftover::Nothing].contains(error.left()), "{}", describe(&error));
@@ -207,7 +207,7 @@ async fn reports_a_disk_that_fills_up_during_the_copy() {
         .upload(&upload("pve01", "local", "x.iso"), &source, None)
         .await
         .expect_err("it is full");
-    assert!(matches!(error.kind(), ErrorKind::NoSpace { .. }), "{}", describe(&error));
+    assert_matches!(error.kind(), ErrorKind::NoSpace { .. }, "{}", describe(&error));
     assert!(error.hint().contains("/var/tmp"));
 }
 
@@ -222,7 +222,7 @@ async fn a_short_or_unreadable_source_is_not_retried() {
         .upload(&upload("pve01", "local", "x.iso"), &early, None)
         .await
         .expect_err("it ends early");
-    assert!(matches!(error.kind(), ErrorKind::Source { .. }), "{}", describe(&error));
+    assert_matches!(error.kind(), ErrorKind::Source { .. }, "{}", describe(&error));
     let ErrorKind::Source { source } = error.kind() else {
         unreachable!("matched above");
     };
@@ -239,7 +239,7 @@ async fn a_short_or_unreadable_source_is_not_retried() {
         .upload(&request, &Source::clone(&missing), None)
         .await
         .expect_err("the file is missing");
-    assert!(matches!(error.kind(), ErrorKind::Source { .. }), "{}", describe(&error));
+    assert_matches!(error.kind(), ErrorKind::Source { .. }, "{}", describe(&error));
     assert_eq!(opened.load(Ordering::SeqCst), 1);
     until("the server has cleaned up", || server.files().is_empty()).await;
 }

@@ -1,8 +1,11 @@
 //! Authentication with tokens and tickets.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicU32, Ordering},
+use std::{
+    assert_matches,
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
 };
 
 use proxmox::{Client, ContentKind, Credentials, ErrorKind, Secret, Source};
@@ -76,7 +79,7 @@ async fn reports_expiry_if_the_renewed_ticket_is_rejected() {
         .list("pve01", "local", None)
         .await
         .expect_err("no ticket is taken");
-    assert!(matches!(error.kind(), ErrorKind::Expired { .. }), "{}", describe(&error));
+    assert_matches!(error.kind(), ErrorKind::Expired { .. }, "{}", describe(&error));
     assert_eq!(server.count("POST", "/access/ticket"), 2);
 }
 
@@ -87,7 +90,7 @@ async fn does_not_retry_a_wrong_password() {
         .list("pve01", "local", None)
         .await
         .expect_err("it is wrong");
-    assert!(matches!(error.kind(), ErrorKind::Unauthorized { .. }), "{}", describe(&error));
+    assert_matches!(error.kind(), ErrorKind::Unauthorized { .. }, "{}", describe(&error));
     assert!(describe(&error).starts_with("failed to log in at"), "{}", describe(&error));
     assert!(describe(&error).contains("authentication failure"), "{}", describe(&error));
     assert!(!describe(&error).contains("wrong"), "{}", describe(&error));
@@ -103,7 +106,7 @@ async fn reports_two_factor_authentication() {
         .nodes()
         .await
         .expect_err("the provider has no second factor");
-    assert!(matches!(error.kind(), ErrorKind::SecondFactor), "{}", describe(&error));
+    assert_matches!(error.kind(), ErrorKind::SecondFactor, "{}", describe(&error));
     assert!(error.hint().contains("API token"));
 }
 
@@ -114,10 +117,10 @@ async fn distinguishes_expired_from_invalid_tokens() {
     assert!(good.nodes().await.is_ok());
     server.expire_token("root@pam!lab");
     let error = good.nodes().await.expect_err("it has expired");
-    assert!(matches!(error.kind(), ErrorKind::Expired { .. }), "{}", describe(&error));
+    assert_matches!(error.kind(), ErrorKind::Expired { .. }, "{}", describe(&error));
     let error =
         client_with_token(&server, "root@pam!other=secret").nodes().await.expect_err("it is wrong");
-    assert!(matches!(error.kind(), ErrorKind::Unauthorized { .. }), "{}", describe(&error));
+    assert_matches!(error.kind(), ErrorKind::Unauthorized { .. }, "{}", describe(&error));
     assert!(describe(&error).contains("no such token 'other'"), "{}", describe(&error));
 }
 

@@ -1,5 +1,7 @@
 //! Missing privileges, checked in advance and reported in errors.
 
+use std::assert_matches;
+
 use proxmox::{Action, ContentKind, ErrorKind, Missing};
 use proxmox_server::{Account, Grant, Spec, Token};
 
@@ -99,14 +101,11 @@ async fn a_denied_request_names_privilege_and_path() -> Outcome {
         .upload(&upload("pve01", "resources", "x.iso"), &source(&noise(32 << 20)), None)
         .await
         .expect_err("the token is read-only");
-    assert!(
-        matches!(
+    assert_matches!(
             error.kind(),
             ErrorKind::Forbidden(Missing { privileges, .. })
-                if privileges == &["Datastore.AllocateTemplate"]
-        ),
+                if privileges == &["Datastore.AllocateTemplate"],
         "{}",
-        describe(&error)
-    );
+        describe(&error));
     Ok(())
 }

@@ -1,5 +1,7 @@
 //! Read requests, which distinguish "missing" from "unknown".
 
+use std::assert_matches;
+
 use proxmox::{ContentKind, ErrorKind};
 use proxmox_server::{Effect, Fault, Spec};
 
@@ -83,7 +85,7 @@ async fn an_offline_storage_is_an_error_and_not_empty() {
         .find("pve02", "resources", ContentKind::Iso, "x.iso")
         .await
         .expect_err("it is offline");
-    assert!(matches!(error.kind(), ErrorKind::StorageUnavailable { .. }), "{}", describe(&error));
+    assert_matches!(error.kind(), ErrorKind::StorageUnavailable { .. }, "{}", describe(&error));
     assert!(describe(&error).contains("storage 'resources' is not online"));
 }
 
@@ -130,7 +132,7 @@ async fn limits_retries_and_does_not_retry_permanent_errors() {
     server.forget_calls();
     server.fault(Fault::once("/content", answer(500, "something is wrong")).times(99));
     let error = client.list("pve01", "local", None).await.expect_err("it is thrown");
-    assert!(matches!(error.kind(), ErrorKind::Server { status: 500, .. }));
+    assert_matches!(error.kind(), ErrorKind::Server { status: 500, .. });
     assert_eq!(server.count("GET", "/content"), 1);
 }
 
@@ -140,8 +142,9 @@ async fn reports_a_down_node_directly_and_through_another_node() {
     server.stop_node("pve02");
     let direct = client(&server);
     let error = direct.list("pve02", "local", None).await.expect_err("it is down");
-    assert!(
-        matches!(error.kind(), ErrorKind::Unreachable { connected: false, .. }),
+    assert_matches!(
+        error.kind(),
+        ErrorKind::Unreachable { connected: false, .. },
         "{}",
         describe(&error)
     );
@@ -150,7 +153,7 @@ async fn reports_a_down_node_directly_and_through_another_node() {
     settings.node_endpoints.clear();
     let through = proxmox::Client::new(settings).expect("valid settings");
     let error = through.list("pve02", "local", None).await.expect_err("it is down");
-    assert!(matches!(error.kind(), ErrorKind::Server { status: 595, .. }), "{}", describe(&error));
+    assert_matches!(error.kind(), ErrorKind::Server { status: 595, .. }, "{}", describe(&error));
     assert!(through.list("pve03", "local", None).await.is_ok());
 }
 
@@ -162,8 +165,9 @@ async fn an_unresponsive_server_is_unreachable() {
     settings.answer_timeout = std::time::Duration::from_millis(50);
     let client = proxmox::Client::new(settings).expect("valid settings");
     let error = client.storage_status("pve01", "local").await.expect_err("no response");
-    assert!(
-        matches!(error.kind(), ErrorKind::Unreachable { connected: true, .. }),
+    assert_matches!(
+        error.kind(),
+        ErrorKind::Unreachable { connected: true, .. },
         "{}",
         describe(&error)
     );
@@ -174,7 +178,7 @@ async fn rejects_a_response_that_is_not_json() {
     let server = server();
     server.fault(Fault::once("/content", Effect::Answer(200, "OK".to_owned())));
     let error = client(&server).list("pve01", "local", None).await.expect_err("an empty answer");
-    assert!(matches!(error.kind(), ErrorKind::Answer { .. }), "{}", describe(&error));
+    assert_matches!(error.kind(), ErrorKind::Answer { .. }, "{}", describe(&error));
 }
 
 #[tokio::test]
@@ -185,8 +189,9 @@ async fn reports_a_size_mismatch() -> Outcome {
         .read_back("pve01", "local", ContentKind::Iso, "x.iso", Some(7))
         .await
         .expect_err("it has another size");
-    assert!(
-        matches!(error.kind(), ErrorKind::Size { found_bytes: 3, expected_bytes: 7, .. }),
+    assert_matches!(
+        error.kind(),
+        ErrorKind::Size { found_bytes: 3, expected_bytes: 7, .. },
         "{}",
         describe(&error)
     );

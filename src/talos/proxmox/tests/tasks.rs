@@ -1,6 +1,6 @@
 //! Following tasks to completion.
 
-use std::time::Duration;
+use std::{assert_matches, time::Duration};
 
 use proxmox::{ContentKind, ErrorKind};
 use proxmox_server::{Effect, Fault, TaskEnd};
@@ -88,7 +88,7 @@ async fn a_deadline_reports_a_possible_partial_file() {
         .upload(&request, &source(b"content"), None)
         .await
         .expect_err("the task does not end");
-    assert!(matches!(error.kind(), ErrorKind::Deadline { .. }), "{}", describe(&error));
+    assert_matches!(error.kind(), ErrorKind::Deadline { .. }, "{}", describe(&error));
     assert!(
         describe(&error).contains("an incomplete file may remain at local:iso/x.iso"),
         "{}",

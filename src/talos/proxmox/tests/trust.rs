@@ -1,5 +1,7 @@
 //! TLS trust.
 
+use std::assert_matches;
+
 use proxmox::{Client, ErrorKind, Trust};
 use proxmox_server::Server;
 
@@ -34,11 +36,9 @@ async fn reports_the_actual_fingerprint_and_does_not_retry() {
     let client = trusting(&server, Trust::Fingerprints(vec![fingerprint(&server, "pve02")]));
     let error = client.storage_status("pve01", "local").await.expect_err("it is another");
     let presented = fingerprint(&server, "pve01");
-    assert!(
-        matches!(error.kind(), ErrorKind::Fingerprint { presented: found } if *found == presented),
+    assert_matches!(error.kind(), ErrorKind::Fingerprint { presented: found } if *found == presented,
         "{}",
-        describe(&error)
-    );
+        describe(&error));
     assert!(describe(&error).contains(server.fingerprint("pve01")));
     assert!(!error.is_transient());
     assert_eq!(server.calls(), []);
@@ -51,13 +51,10 @@ async fn reports_the_fingerprint_of_an_untrusted_certificate() {
     for trust in [Trust::SystemRoots, Trust::CaPem(other.ca_pem().to_owned())] {
         let error = trusting(&server, trust).nodes().await.expect_err("the CA is not trusted");
         let presented = fingerprint(&server, "pve01");
-        assert!(
-            matches!(
-                error.kind(), ErrorKind::Certificate { presented: found, .. } if *found == presented
-            ),
+        assert_matches!(
+                error.kind(), ErrorKind::Certificate { presented: found, .. } if *found == presented,
             "{}",
-            describe(&error)
-        );
+            describe(&error));
         assert!(error.hint().contains("/etc/pve/pve-root-ca.pem"));
     }
 }
@@ -70,7 +67,7 @@ fn rejects_invalid_settings_before_connecting() {
         let mut settings = settings.clone();
         change(&mut settings);
         let error = Client::new(settings).expect_err("it cannot work");
-        assert!(matches!(error.kind(), ErrorKind::Settings { .. }), "{}", describe(&error));
+        assert_matches!(error.kind(), ErrorKind::Settings { .. }, "{}", describe(&error));
         describe(&error)
     };
     assert!(refused(&|settings| settings.endpoint = "pve01:8006".to_owned()).contains("https://"));

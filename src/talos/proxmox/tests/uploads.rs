@@ -1,6 +1,9 @@
 //! Uploads.
 
-use std::sync::{Arc, Mutex};
+use std::{
+    assert_matches,
+    sync::{Arc, Mutex},
+};
 
 use proxmox::{ContentKind, ErrorKind, Progress, Source, Watch};
 use proxmox_server::Spec;
@@ -58,7 +61,7 @@ async fn rejects_an_invalid_name_without_a_request() {
         .upload(&upload("pve01", "local", "image.raw.xz"), &source(b"content"), None)
         .await
         .expect_err("it is no boot image");
-    assert!(matches!(error.kind(), ErrorKind::Name { .. }), "{}", describe(&error));
+    assert_matches!(error.kind(), ErrorKind::Name { .. }, "{}", describe(&error));
     assert_eq!(server.calls(), []);
 }
 
@@ -82,8 +85,9 @@ async fn overwrites_a_file_only_if_allowed() -> Outcome {
     let client = client(&server);
     let mut request = upload("pve01", "local", "x.iso");
     let error = client.upload(&request, &source(b"content"), None).await.expect_err("it exists");
-    assert!(
-        matches!(error.kind(), ErrorKind::Exists { size_bytes: Some(3), .. }),
+    assert_matches!(
+        error.kind(),
+        ErrorKind::Exists { size_bytes: Some(3), .. },
         "{}",
         describe(&error)
     );
@@ -133,12 +137,10 @@ async fn reports_a_file_that_is_never_listed() {
         .upload(&upload("pve01", "resources", "x.iso"), &source(b"content"), None)
         .await
         .expect_err("it is not listed");
-    assert!(
-        matches!(error.kind(), ErrorKind::NotListed { volume_id }
-            if volume_id == "resources:iso/x.iso"),
+    assert_matches!(error.kind(), ErrorKind::NotListed { volume_id }
+            if volume_id == "resources:iso/x.iso",
         "{}",
-        describe(&error)
-    );
+        describe(&error));
 }
 
 #[tokio::test]
@@ -260,8 +262,9 @@ async fn reports_the_final_size_of_a_file_that_another_upload_is_copying() -> Ou
     let (uploaded, refused) = tokio::join!(first.upload(&request, &source, None), later);
     uploaded?;
     let error = refused.expect_err("the file exists");
-    assert!(
-        matches!(error.kind(), ErrorKind::Exists { size_bytes: Some(1000), .. }),
+    assert_matches!(
+        error.kind(),
+        ErrorKind::Exists { size_bytes: Some(1000), .. },
         "{}",
         describe(&error)
     );

@@ -98,6 +98,8 @@ async fn run(
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     /// Runs a shell script as a helper. `$1` is the subcommand.
@@ -128,6 +130,6 @@ mod tests {
         let odd = run_script("echo hunter2").await.expect_err("no JSON");
         assert!(!format!("{odd:?} {odd}").contains("hunter2"));
         let absent = query("that-nobody-has", "a.example").await;
-        assert!(matches!(absent, Err(HelperError::Start { .. })));
+        assert_matches!(absent, Err(HelperError::Start { .. }));
     }
 }

@@ -114,6 +114,8 @@ fn default_paths(variable: impl Fn(&str) -> Option<PathBuf>) -> Vec<PathBuf> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::Secret;
 
@@ -151,7 +153,7 @@ mod tests {
         let path = directory.path().join("config.json");
         let repository: Repository = "a.example/x".parse().expect("a repository");
         let error = Keychain::file(&path).credentials(&repository).await;
-        assert!(matches!(error, Err(CredentialsError::File(CredentialsFileError::Read { .. }))));
+        assert_matches!(error, Err(CredentialsError::File(CredentialsFileError::Read { .. })));
         std::fs::write(&path, r#"{"auths": {"a.example": {"auth": "dTpw"}}}"#).expect("written");
         let keychain = Keychain::file(&path);
         let from_file = keychain.credentials(&repository).await.expect("read");

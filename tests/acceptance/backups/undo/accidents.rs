@@ -13,7 +13,7 @@ fn listed(site: &Site, prefix: &str, flags: &str) -> Result<String, Box<dyn Erro
     let output =
         command(site, &format!("history {prefix}k --deletions --json {flags}"))?.output()?;
     let history: Json = serde_json::from_slice(&output.stdout)
-        .map_err(|_| String::from_utf8_lossy(&output.stderr).into_owned())?;
+        .map_err(|_| String::from_utf8_lossy_owned(output.stderr))?;
     let changes = history["changes"].as_array().ok_or("changes")?;
     // The first one is deliberate.
     let [_, first, .., last] = &changes[..] else { return Err(history.to_string().into()) };

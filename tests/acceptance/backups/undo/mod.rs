@@ -22,7 +22,7 @@ const GUIDE: &str = "docs/guides/undo.md";
 
 /// A command of the provider's binary. Its temporary files go to the site's directory `tmp`.
 fn command(site: &Site, line: &str) -> Result<Command, Box<dyn Error>> {
-    let line = line.trim_start_matches("terraform-provider-etcd ");
+    let line = line.trim_prefix("terraform-provider-etcd ");
     let mut command = Command::new(workdir::provider(&Home::open()?)?.binary);
     command.current_dir(site.directory()).args(line.split_whitespace());
     command.args(["--ssh-config", "none"]);

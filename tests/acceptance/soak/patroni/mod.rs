@@ -268,7 +268,7 @@ fn with_rbac(name: &str, version: &str) -> Result<Site, Box<dyn Error>> {
     first.expect_ok();
     assert!(!first.text.contains("Warning:"), "{}", first.text);
     let login = demo_code(GUIDE, "## Use RBAC", "yaml")?.concat();
-    start_on(&site, &site.hosts()[3..], login.trim_start_matches("etcd3:\n"))?;
+    start_on(&site, &site.hosts()[3..], login.trim_prefix("etcd3:\n"))?;
     Ok(site)
 }
 

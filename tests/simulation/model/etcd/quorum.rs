@@ -73,7 +73,7 @@ impl World {
         }
         let host = &self.hosts[key];
         let [from, to] = [url, process.options["initial-advertise-peer-urls"].trim_matches('"')]
-            .map(|url| url.trim_start_matches("https://"));
+            .map(|url| url.trim_prefix("https://"));
         let certificate = host.certificates.get(&process.peer_tls.certificate_path);
         let mut valid_for = certificate
             .iter()
@@ -86,7 +86,7 @@ impl World {
 
     /// Whether the member's peer certificate is valid for the address on which it listens.
     fn has_matching_peer_certificate(&self, key: &NodeKey, process: &Process) -> bool {
-        let authority = process.peer_url().trim_start_matches("https://");
+        let authority = process.peer_url().trim_prefix("https://");
         let (host, _) = authority.rsplit_once(':').unwrap_or_default();
         let certificate = self.hosts[key].certificates.get(&process.peer_tls.certificate_path);
         certificate.is_some_and(|certificate| {

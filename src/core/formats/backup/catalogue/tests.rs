@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use property::assert_error;
 
 use super::*;
@@ -72,7 +74,7 @@ fn a_time_before_a_cluster_is_found_only_in_an_ancestor() {
         Ok(name("a", 100).snapshot() + "@110")
     );
     for after in [150, 315] {
-        assert!(matches!(both.choose(&restored, Time(after)), Err(Unavailable::Outside(_))));
+        assert_matches!(both.choose(&restored, Time(after)), Err(Unavailable::Outside(_)));
     }
     assert_eq!(
         both.choose(&lineage("b", &[]), Time(115)),
@@ -83,9 +85,9 @@ fn a_time_before_a_cluster_is_found_only_in_an_ancestor() {
 #[test]
 fn a_time_after_the_last_delta_is_never_taken_from_a_drill() {
     let both = catalogue(&[("a", 100), ("d", 112)]);
-    assert!(matches!(both.choose(&lineage("a", &[]), Time(125)), Err(Unavailable::Unrelated(_))));
+    assert_matches!(both.choose(&lineage("a", &[]), Time(125)), Err(Unavailable::Unrelated(_)));
     let new = Lineage::default();
-    assert!(matches!(both.choose(&new, Time(125)), Err(Unavailable::SeveralClusters(_))));
+    assert_matches!(both.choose(&new, Time(125)), Err(Unavailable::SeveralClusters(_)));
     assert_eq!(chosen(&both, &new, Time(111)), Ok(name("a", 100)));
     assert_eq!(chosen(&both, &new, Revision(105)), Ok(name("a", 100)));
 }

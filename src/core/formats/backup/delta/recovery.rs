@@ -235,6 +235,8 @@ impl Recovery {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::{
         super::fixture::{base, delta, windows},
         *,
@@ -304,7 +306,7 @@ mod tests {
             delta("b", 120, 20, 40),
         ]);
         let at = |revision| select(&forked, RecoveryTarget::Revision(revision));
-        assert!(matches!(at(25), Err(Unavailable::Ambiguous(_))));
+        assert_matches!(at(25), Err(Unavailable::Ambiguous(_)));
         assert!(at(19).is_ok() && at(31).is_ok());
     }
 

@@ -38,7 +38,7 @@ impl Address {
         if text.parse::<Ipv6Addr>().is_ok() {
             return Some(Self { host: text.to_owned(), port: DEFAULT_PORT });
         }
-        let url = format!("https://{}", text.strip_prefix("https://").unwrap_or(text));
+        let url = format!("https://{}", text.trim_prefix("https://"));
         let endpoint = Endpoint::parse(&url).ok().filter(|endpoint| endpoint.is_origin())?;
         Some(Self { host: endpoint.host.to_owned(), port: endpoint.port.unwrap_or(DEFAULT_PORT) })
     }

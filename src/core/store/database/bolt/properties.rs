@@ -1,6 +1,7 @@
 //! Property tests of the parsers of bbolt pages and delta files.
 
 use std::{
+    assert_matches,
     cell::Cell,
     collections::BTreeMap,
     fs::{self, File},
@@ -153,7 +154,7 @@ fn damaged_input_never_reaches_a_revision_that_it_lacks() {
         fs::write(file.path(), snapshot).expect("a writable directory");
         replay(file.path(), delta.as_bytes(), 12_345).expect_err("the target is out of reach")
     };
-    assert!(matches!(run(&database, DELTA), ReplayError::Missing(4)));
+    assert_matches!(run(&database, DELTA), ReplayError::Missing(4));
     check(500, mutated(&[DELTA]), |delta| {
         assert!(!matches!(run(&database, &delta), ReplayError::Io(_)));
     });

@@ -1,4 +1,4 @@
-use std::collections::BTreeMap;
+use std::{assert_matches, collections::BTreeMap};
 
 use tempfile::NamedTempFile;
 
@@ -117,10 +117,10 @@ fn refuses_a_missing_revision_and_an_unfinished_compaction() {
             records.remove(&record_key(revision, 0, false));
         });
         let live = open(&file).expect("a database");
-        assert!(matches!(read(&live, &query), Err(LiveError::Changed)), "{revision}");
+        assert_matches!(read(&live, &query), Err(LiveError::Changed), "{revision}");
     }
     let file = member(&WRITES, 4, |_, meta| {
         meta.insert(COMPACTED[1].into(), record_key(8, 0, false));
     });
-    assert!(matches!(open(&file), Err(LiveError::Compacting)));
+    assert_matches!(open(&file).err(), Some(LiveError::Compacting));
 }

@@ -332,7 +332,7 @@ fn weekdays(text: &str) -> Result<([bool; 7], &str), Error> {
     text.get(..3).and_then(weekday).ok_or(Error::Syntax)?;
     let (ranges, rest) = word(text);
     let mut days = [false; 7];
-    for range in ranges.strip_suffix(',').unwrap_or(ranges).split(',') {
+    for range in ranges.trim_suffix(',').split(',') {
         let ends = range.split_once("..").or_else(|| range.split_once('-'));
         let (first, last) = ends.unwrap_or((range, range));
         let ends = weekday(first).zip(weekday(last));

@@ -133,7 +133,7 @@ fn estimate_s(calendar: &str) -> Option<i64> {
         return Some(*seconds);
     }
     let minutes = calendar.strip_prefix("*:0/").map(|minutes| (minutes, 60));
-    let hours = || Some((calendar.strip_prefix("0/")?.strip_suffix(":00")?, 3600));
+    let hours = || Some((calendar.strip_circumfix("0/", ":00")?, 3600));
     if let Some((count, unit)) = minutes.or_else(hours)
         && let Ok(count) = count.parse::<u8>()
     {

@@ -309,7 +309,7 @@ impl Run {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
+    use std::{assert_matches, collections::BTreeSet};
 
     use formats::{etcd::alarm::Alarm, pki::role::Role};
     use property::assert_error;
@@ -436,10 +436,7 @@ mod tests {
         silence(&mut facts, "3");
         relist(&mut facts, |members| members[2].is_learner = true);
         let steps = roll_back_join(&desired, &facts, &joining).expect("a rollback");
-        assert!(
-            matches!(steps[..], [Step::RemoveMember { .. }, Step::StopMember { .. }]),
-            "{steps:?}"
-        );
+        assert_matches!(steps[..], [Step::RemoveMember { .. }, Step::StopMember { .. }]);
         for node in ["1", "2", "3"] {
             host_mut(&mut facts, node).owner = None;
         }

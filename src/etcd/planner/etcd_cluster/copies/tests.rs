@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use expect_test::{Expect, expect};
 use formats::{
     backup::{Decryption, NewestPoint, S3},
@@ -366,7 +368,7 @@ fn a_revision_finds_its_directory_after_that_was_moved_aside() {
         assert!(find(from).expect_err("no such copy").hint.contains("\"disk:1@50\""));
     }
     for invalid in ["disk:", "disk:1@", "disk:1@latest"] {
-        assert!(matches!(DiskSource::parse(invalid), Some(Err(_))), "{invalid}");
+        assert_matches!(DiskSource::parse(invalid), Some(Err(_)), "{invalid}");
     }
 }
 

@@ -110,7 +110,7 @@ pub(super) fn find(
 
 /// The value of an option among the configured ones, in its canonical spelling.
 pub(super) fn target(configured: &BTreeMap<String, String>, name: &str) -> Option<String> {
-    let bare = |name: &str| name.trim_start_matches("experimental-").to_owned();
+    let bare = |name: &str| name.trim_prefix("experimental-").to_owned();
     let (_, value) = configured.iter().find(|(other, _)| bare(other) == bare(name))?;
     Some(canonical(name, value.trim_matches('"')))
 }

@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use formats::etcd::alarm::Alarm;
 
 use super::*;
@@ -18,7 +20,7 @@ fn one_failed_member_is_one_warning() {
     assert_eq!(rated(|_| {}), []);
     for fail in [stop, lose] {
         let problems = rated(|observed| fail(observed, "2"));
-        assert!(matches!(problems[..], [(Health::Warning, _)]), "{problems:?}");
+        assert_matches!(problems[..], [(Health::Warning, _)]);
     }
 }
 

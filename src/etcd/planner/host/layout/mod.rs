@@ -105,6 +105,8 @@ impl<Part: Copy + PartialEq> Layout<Part> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::{fixture::bare, host::rendered_file::sha256, observation::facts::FileFact};
 
@@ -124,7 +126,7 @@ mod tests {
         let queries = layout().queries();
         let paths: Vec<_> = queries.iter().map(|one| (&*one.path, one.with_content)).collect();
         assert_eq!(paths, [(UNIT, false), ("/old", false), ("/etc/a", false), ("/record", true)]);
-        assert!(matches!(
+        assert_matches!(
             layout().items(&[()])[..],
             [
                 Item::SharedDirectory { .. },
@@ -133,7 +135,7 @@ mod tests {
                 Item::File(_),
                 Item::Reload
             ]
-        ));
+        );
     }
 
     #[test]
@@ -155,6 +157,6 @@ mod tests {
         assert_eq!(differences("old", "old", 0o644), [Cause::Pending]);
         let edited = Cause::Drift(format!("{UNIT} was edited"));
         assert_eq!(differences("edited", "new", 0o644), [edited]);
-        assert!(matches!(differences("new", "new", 0o666)[..], [Cause::Drift(_)]));
+        assert_matches!(differences("new", "new", 0o666)[..], [Cause::Drift(_)]);
     }
 }

@@ -1,6 +1,6 @@
 //! Installs a member's user, directories, binaries, files and units.
 
-use std::{convert::Infallible, time::Duration};
+use std::time::Duration;
 
 use futures::future::join_all;
 use host::proto::{control_unit_request::Verb, failure::Kind};
@@ -105,7 +105,7 @@ impl ClusterWork<'_> {
 
     /// Keeps the last observation current during a slow upload, because a creation that fails is
     /// stored only if its quorum was observed.
-    async fn watch_first_election(&self) -> Infallible {
+    async fn watch_first_election(&self) -> ! {
         while !self.may_hold_data() {
             tokio::time::sleep(Duration::from_secs(2)).await;
             if let Ok((facts, _)) = self.observe_hosts().await {

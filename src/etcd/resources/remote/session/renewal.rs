@@ -34,6 +34,8 @@ pub(super) async fn observe_during<F: Future, E>(
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use tokio::time::sleep;
 
     use super::*;
@@ -56,13 +58,13 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn observes_again_after_the_lock_was_reacquired() {
         let began = began_ms(80, Ok(Renewal::Interrupted)).await;
-        assert!(matches!(began, Ok(80..)), "{began:?}");
+        assert_matches!(began, Ok(80..));
     }
 
     #[tokio::test(start_paused = true)]
     async fn observes_again_after_a_slow_renewal() {
         let began = began_ms(5000, Ok(Renewal::Uninterrupted)).await;
-        assert!(matches!(began, Ok(5000..)), "{began:?}");
+        assert_matches!(began, Ok(5000..));
     }
 
     #[tokio::test(start_paused = true)]

@@ -3,6 +3,8 @@
 mod etcd;
 mod history;
 
+use std::assert_matches;
+
 use etcd::{Etcd, entry, releases, replayed};
 use etcd_client::{
     CompactionOptions, DeleteOptions, LeaseGrantOptions, LeaseStatus, PutOptions, Txn, TxnOp,
@@ -121,16 +123,16 @@ async fn refuses_gaps_truncation_and_other_histories() {
         replayed(&snapshots[revision - 1], deltas, target).map(drop)
     };
     assert!(at(3, &ours, 5).is_ok() && at(4, &ours, 4).is_ok());
-    assert!(matches!(at(2, &ours, 5), Err(ReplayError::Missing(3))));
-    assert!(matches!(at(3, &ours, 6), Err(ReplayError::Missing(6))));
-    assert!(matches!(at(4, &ours, 3), Err(ReplayError::PastTarget(4))));
-    assert!(matches!(at(3, &theirs, 5), Err(ReplayError::OtherHistory(3))));
-    assert!(matches!(at(4, &theirs, 5), Err(ReplayError::OtherHistory(4))));
+    assert_matches!(at(2, &ours, 5), Err(ReplayError::Missing(3)));
+    assert_matches!(at(3, &ours, 6), Err(ReplayError::Missing(6)));
+    assert_matches!(at(4, &ours, 3), Err(ReplayError::PastTarget(4)));
+    assert_matches!(at(3, &theirs, 5), Err(ReplayError::OtherHistory(3)));
+    assert_matches!(at(4, &theirs, 5), Err(ReplayError::OtherHistory(4)));
     for length in (0..ours.len() - 1).step_by(7) {
         assert!(at(3, &ours[..length], 5).is_err(), "{length} bytes");
     }
     etcd.client.compact(4, None).await.expect("a compaction");
-    assert!(matches!(etcd.delta(&span).await, Err(CaptureError::Gap(Gap::Compacted(4)))));
+    assert_matches!(etcd.delta(&span).await, Err(CaptureError::Gap(Gap::Compacted(4))));
 }
 
 mod soak {

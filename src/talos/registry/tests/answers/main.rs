@@ -4,7 +4,7 @@
 mod server;
 mod tokens;
 
-use std::time::Duration;
+use std::{assert_matches, time::Duration};
 
 use registry::{
     Credentials, Descriptor, Digest, Error, Keychain, Progress, Reference, Registries, Repository,
@@ -65,12 +65,9 @@ async fn fails_if_retry_after_is_too_long() {
     let server = Server::of([Answer::status(429).header("retry-after", &3600)]).await;
     let error = client(&server.host()).find(&tag(&server.host())).await;
     let error = error.expect_err("too long");
-    assert!(
-        matches!(
-            error, Error::RateLimited { retry_after: Some(pause), .. } if pause.as_secs() == 3600
-        ),
-        "{error}"
-    );
+    assert_matches!(
+            error, Error::RateLimited { retry_after: Some(pause), .. } if pause.as_secs() == 3600,
+        "{error}");
     assert!(error.to_string().contains("3600 s"), "{error}");
 }
 
@@ -79,7 +76,7 @@ async fn reports_a_persistent_server_error() {
     let server = Server::of([502, 503, 500].map(Answer::status)).await;
     let error = client(&server.host()).find(&tag(&server.host())).await;
     let error = error.expect_err("three faults");
-    assert!(matches!(error, Error::Server { status: 500, .. }), "{error}");
+    assert_matches!(error, Error::Server { status: 500, .. }, "{error}");
     assert!(error.is_unreachable() && error.is_transient());
 }
 
@@ -95,7 +92,7 @@ async fn times_out_on_a_stalled_server() {
     let registries = registries.expect("valid settings");
     let error = registries.find(&tag(&server.host())).await;
     let error = error.expect_err("nothing comes");
-    assert!(matches!(error, Error::TimedOut { .. }), "{error}");
+    assert_matches!(error, Error::TimedOut { .. }, "{error}");
 }
 
 #[tokio::test]
@@ -117,13 +114,13 @@ async fn distinguishes_an_immutable_tag_from_a_denied_write() {
     let server = Server::of(before(Answer::status(412).body(immutable))).await;
     let error = artifact(&server.host(), &path).await;
     let error = error.expect_err("the tag is immutable");
-    assert!(matches!(error, Error::Immutable { .. }), "{error}");
+    assert_matches!(error, Error::Immutable { .. }, "{error}");
     assert!(error.hint().expect("a hint").contains("another tag"));
     let denied = r#"{"errors":[{"code":"DENIED","message":"requested access is denied"}]}"#;
     let server = Server::of(before(Answer::status(403).body(denied))).await;
     let error = artifact(&server.host(), &path).await;
     let error = error.expect_err("the write is denied");
-    assert!(matches!(error, Error::Denied { .. }), "{error}");
+    assert_matches!(error, Error::Denied { .. }, "{error}");
     let last = server.requests().pop().expect("five requests");
     assert!(last.starts_with("PUT /v2/x/y/manifests/v1 "), "{last}");
 }
@@ -145,7 +142,7 @@ async fn detects_a_concurrent_push_before_writing_the_tag() {
     .await;
     let error = artifact(&server.host(), &path).await;
     let error = error.expect_err("another push came first");
-    assert!(matches!(error, Error::OtherContent { .. }), "{error}");
+    assert_matches!(error, Error::OtherContent { .. }, "{error}");
     let requests = server.requests();
     assert!(!requests.iter().any(|request| request.starts_with("PUT")));
 }
@@ -213,7 +210,7 @@ async fn ignores_a_challenge_from_a_redirect_target() {
     let server = Server::of([Answer::status(307).header("location", &place)]).await;
     let error = client(&server.host()).read(&tag(&server.host())).await;
     let error = error.expect_err("not authenticated");
-    assert!(matches!(error, Error::Unauthorised { .. }), "{error}");
+    assert_matches!(error, Error::Unauthorised { .. }, "{error}");
 }
 
 #[tokio::test]
@@ -226,17 +223,17 @@ async fn detects_digest_mismatches() {
         .pull_blob(&repository(&server.host()), &descriptor, &mut Vec::new(), &Progress::silent())
         .await
         .expect_err("another content");
-    assert!(matches!(error, Error::DigestMismatch { .. }), "{error}");
+    assert_matches!(error, Error::DigestMismatch { .. }, "{error}");
     server.then([Answer::status(200).body("content and more")]);
     let error = registries
         .pull_blob(&repository(&server.host()), &descriptor, &mut Vec::new(), &Progress::silent())
         .await
         .expect_err("too much");
-    assert!(matches!(error, Error::DigestMismatch { .. }), "{error}");
+    assert_matches!(error, Error::DigestMismatch { .. }, "{error}");
     server.then([found("another")]);
     let at = repository(&server.host()).at(Digest::of(b"content"));
     let error = registries.find(&at).await.expect_err("another digest");
-    assert!(matches!(error, Error::DigestMismatch { .. }), "{error}");
+    assert_matches!(error, Error::DigestMismatch { .. }, "{error}");
 }
 
 #[tokio::test]
@@ -254,5 +251,5 @@ async fn rejects_a_server_that_is_not_a_registry() {
     let server = Server::of([page()]).await;
     let error = client(&server.host()).read(&tag(&server.host())).await;
     let error = error.expect_err("a page");
-    assert!(matches!(error, Error::Manifest { .. }), "{error}");
+    assert_matches!(error, Error::Manifest { .. }, "{error}");
 }

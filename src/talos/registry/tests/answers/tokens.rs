@@ -1,6 +1,6 @@
 //! Tokens that expire during a push, and tokens for repositories that do not exist yet.
 
-use std::time::Duration;
+use std::{assert_matches, time::Duration};
 
 use registry::{Error, Keychain, Registries, Settings};
 
@@ -52,13 +52,13 @@ async fn a_destination_that_denies_pull_access_is_read_with_push_access() {
     };
     deny();
     let read = client(&host).read(&tag(&host)).await;
-    assert!(matches!(read, Err(Error::Unauthorised { .. })), "{read:?}");
+    assert_matches!(read, Err(Error::Unauthorised { .. }));
 
     deny();
     server.then(login(&server, "push"));
     server.then([Answer::status(404)]);
     let read = client(&host).read_destination(&tag(&host)).await;
-    assert!(matches!(read, Ok(None)), "{read:?}");
+    assert_matches!(read, Ok(None));
     let requests = server.requests();
     let tokens = requests.iter().filter(|head| head.starts_with("GET /token"));
     let asks_to_push: Vec<_> = tokens.map(|head| head.contains("push")).collect();
@@ -79,5 +79,5 @@ async fn retries_a_token_request_that_stalls_and_a_request_timeout() {
         ..Settings::default()
     });
     let read = registries.expect("valid settings").read(&tag(&server.host())).await;
-    assert!(matches!(read, Ok(None)), "{read:?}: {:#?}", server.requests());
+    assert_matches!(read, Ok(None), "{read:?}: {:#?}", server.requests());
 }

@@ -1,7 +1,7 @@
 //! Files as artifacts, also large ones.
 
 use std::{
-    fs,
+    assert_matches, fs,
     path::Path,
     sync::{
         Arc,
@@ -70,14 +70,14 @@ async fn rejects_a_file_that_does_not_match_its_digest_or_size() {
         .push_artifact(&wrong, &to, false, &Progress::silent())
         .await
         .expect_err("the digest differs");
-    assert!(matches!(error, Error::DigestMismatch { .. }), "{error}");
+    assert_matches!(error, Error::DigestMismatch { .. }, "{error}");
     assert_eq!(registries.find(&to).await.expect("a response"), None);
     let short = artifact(&path, Some((Digest::of(b"an image"), 9)));
     let error = registries
         .push_artifact(&short, &to, false, &Progress::silent())
         .await
         .expect_err("the file is too short");
-    assert!(matches!(error, Error::File { .. }), "{error}");
+    assert_matches!(error, Error::File { .. }, "{error}");
 }
 
 /// The size of the large file. It is sparse here, but takes its full size in the registry.

@@ -1,5 +1,7 @@
 //! Copies from one registry to another, and within one.
 
+use std::assert_matches;
+
 use registries::{Catalog, Factory};
 use registry::{Body, Error, Image, Outcome, Progress};
 
@@ -73,5 +75,5 @@ async fn copies_an_installer_from_an_image_factory() {
         .copy(&unknown, &to, false, &Progress::silent())
         .await
         .expect_err("no such version");
-    assert!(matches!(error, Error::NotFound { .. }), "{error}");
+    assert_matches!(error, Error::NotFound { .. }, "{error}");
 }

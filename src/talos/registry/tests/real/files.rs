@@ -1,6 +1,6 @@
 //! Reading local archives and layouts.
 
-use std::fs;
+use std::{assert_matches, fs};
 
 use registry::{Error, Image, ImageError, media_type};
 
@@ -47,14 +47,14 @@ async fn refusal(path: &std::path::Path) -> ImageError {
 async fn rejects_files_that_are_not_images() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("x.tar");
-    assert!(matches!(refusal(&path).await, ImageError::Read { .. }));
+    assert_matches!(refusal(&path).await, ImageError::Read { .. });
     fs::write(&path, b"\x1f\x8b\x08").expect("written");
-    assert!(matches!(refusal(&path).await, ImageError::Compressed { .. }));
+    assert_matches!(refusal(&path).await, ImageError::Compressed { .. });
     fs::write(&path, [0; 1024]).expect("written");
     let error = refusal(&path).await;
-    assert!(matches!(error, ImageError::UnknownFormat { .. }), "{error}");
+    assert_matches!(error, ImageError::UnknownFormat { .. }, "{error}");
     let error = refusal(directory.path()).await;
-    assert!(matches!(error, ImageError::UnknownFormat { .. }), "{error}");
+    assert_matches!(error, ImageError::UnknownFormat { .. }, "{error}");
 }
 
 #[tokio::test]
@@ -67,11 +67,11 @@ async fn detects_a_corrupted_layer() {
     bytes[start + layer.len() - 1] ^= 1;
     fs::write(archive.path(), &bytes).expect("written");
     let error = refusal(&archive.path()).await;
-    assert!(matches!(error, ImageError::Corrupted { .. }), "{error}");
+    assert_matches!(error, ImageError::Corrupted { .. }, "{error}");
     let error = error.to_string();
     assert!(error.contains(".tar.gz"), "{error}");
     bytes.truncate(start + 10);
     fs::write(archive.path(), &bytes).expect("written");
     let error = refusal(&archive.path()).await;
-    assert!(matches!(error, ImageError::Read { .. } | ImageError::UnknownFormat { .. }), "{error}");
+    assert_matches!(error, ImageError::Read { .. } | ImageError::UnknownFormat { .. }, "{error}");
 }

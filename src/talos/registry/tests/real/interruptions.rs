@@ -1,6 +1,6 @@
 //! Interrupted connections.
 
-use std::fs;
+use std::{assert_matches, fs};
 
 use registries::Cut;
 use registry::{Artifact, Error, Progress, Registries, Settings, hash};
@@ -88,7 +88,7 @@ async fn a_persistent_interruption_fails_and_leaves_no_tag() {
         .push_artifact(&artifact, &to, false, &Progress::silent())
         .await
         .expect_err("it always breaks");
-    assert!(matches!(error, Error::Unreachable { .. }), "{error}");
+    assert_matches!(error, Error::Unreachable { .. }, "{error}");
     let direct = tag(server.host(), "x/images:v1");
     let found = anonymous().find(&direct).await;
     assert_eq!(found.expect("a response"), None);

@@ -1,6 +1,6 @@
 //! Authentication with passwords, bearer tokens and identity tokens, and over TLS.
 
-use std::fs;
+use std::{assert_matches, fs};
 
 use registries::{IDENTITY, Login, Options, PASSWORD, RegistryServer, USER};
 use registry::{Credentials, Error, Keychain, Outcome, Progress, Registries, Secret, Settings};
@@ -34,7 +34,7 @@ async fn lets_in(login: Login) {
 
     let outsider = client(server.host(), as_user("wrong"));
     let error = outsider.find(&to).await.expect_err("a wrong password");
-    assert!(matches!(error, Error::Unauthorised { .. }), "{error}");
+    assert_matches!(error, Error::Unauthorised { .. }, "{error}");
     assert!(error.to_string().contains("user \"ops\""), "{error}");
     assert!(error.hint().expect("a hint").contains("docker login"));
     let shown = format!("{error:?} {error}");
@@ -42,7 +42,7 @@ async fn lets_in(login: Login) {
 
     let unauthenticated = client("another.example", as_user(PASSWORD));
     let error = unauthenticated.find(&to).await.expect_err("no credentials");
-    assert!(matches!(error, Error::Unauthorised { .. }), "{error}");
+    assert_matches!(error, Error::Unauthorised { .. }, "{error}");
     assert!(error.to_string().contains("no credentials"), "{error}");
 }
 
@@ -69,7 +69,7 @@ async fn exchanges_an_identity_token() {
     let other = Credentials::Identity(Secret::new("another"));
     let error = client(server.host(), other).find(&to).await;
     let error = error.expect_err("another identity");
-    assert!(matches!(error, Error::Unauthorised { .. }), "{error}");
+    assert_matches!(error, Error::Unauthorised { .. }, "{error}");
 }
 
 #[tokio::test]

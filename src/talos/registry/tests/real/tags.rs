@@ -1,5 +1,7 @@
 //! Creating, adopting and overwriting tags.
 
+use std::assert_matches;
+
 use registry::{
     Body, Descriptor, Digest, Error, Image, Outcome, Platform, Progress, Pushed, media_type,
 };
@@ -142,7 +144,7 @@ async fn distinguishes_not_found_from_unreachable() {
         )
         .await
         .expect_err("it is not there");
-    assert!(matches!(error, Error::NotFound { .. }), "{error}");
+    assert_matches!(error, Error::NotFound { .. }, "{error}");
     server.stop().await;
     let error = registries.find(&to).await.expect_err("the registry is stopped");
     assert!(error.is_unreachable() && error.is_transient(), "{error}");

@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use expect_test::expect;
 use semver::Version;
 
@@ -173,7 +175,7 @@ fn a_resumed_rotation_reports_a_split_brain() {
         etcd.members.truncate(1);
     }
     let blocked = forecast(&before, after, facts).blocked;
-    assert!(matches!(blocked[..], [Blocker::SplitBrain(_)]), "{blocked:?}");
+    assert_matches!(blocked[..], [Blocker::SplitBrain(_)]);
 }
 
 /// Gives `moved` new addresses on their machines, and the last node a new machine. No member has a
@@ -341,8 +343,5 @@ fn a_member_whose_peer_url_has_changed_restarts_before_the_next_url_changes() {
     relist(&mut facts, |members| members[2].peer_urls = vec!["https://10.0.1.13:2390".to_owned()]);
     let steps = forecast(&before, before.with(|next| next.peer_port = 2390), facts).steps;
     let first = steps.iter().find(|step| step.needs_consent());
-    assert!(
-        matches!(first, Some(Step::RestartMember { node, .. }) if *node == key("3")),
-        "{steps:?}"
-    );
+    assert_matches!(first, Some(Step::RestartMember { node, .. }) if *node == key("3"));
 }

@@ -67,6 +67,8 @@ pub(crate) fn check_port(
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use formats::etcd::member::placed;
 
     use super::*;
@@ -106,7 +108,7 @@ mod tests {
     fn the_wildcard_is_written_after_the_helper_that_reads_it() {
         let all = listening_on("all");
         let items = written(&all, &key("1"), InitialState::Existing);
-        assert!(matches!(items[0], Item::TimerHelper));
+        assert_matches!(items[0], Item::TimerHelper);
         let Some(Item::File(file)) = items.iter().find(|item| matches!(item, Item::File(_))) else {
             panic!("no configuration");
         };

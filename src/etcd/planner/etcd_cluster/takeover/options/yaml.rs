@@ -61,7 +61,7 @@ pub(super) fn read(text: &str) -> Result<BTreeMap<String, String>, String> {
                 let entries = block.iter();
                 options.extend(entries.map(|(key, node)| (flag_name(&name, key), node.text())));
             }
-            _ if TLS_KEYS.contains(&name.trim_start_matches("peer-")) => {}
+            _ if TLS_KEYS.contains(&name.trim_prefix("peer-")) => {}
             _ => {
                 options.insert(name, node.text());
             }
@@ -82,7 +82,7 @@ fn flag_name(block: &str, key: &str) -> String {
     match BLOCKS.iter().find(|(name, _)| *name == block) {
         Some((_, prefix)) if TLS_KEYS.contains(&key) => format!("{prefix}{key}"),
         Some(_) if key.starts_with("allowed-") => {
-            format!("{}-cert-{key}", block.trim_end_matches("-transport-security"))
+            format!("{}-cert-{key}", block.trim_suffix("-transport-security"))
         }
         _ => format!("{block}.{key}"),
     }
@@ -211,7 +211,7 @@ fn resolve(text: &str) -> Option<String> {
 }
 
 fn number(text: &str) -> Option<String> {
-    let unsigned = text.strip_prefix('+').unwrap_or(text);
+    let unsigned = text.trim_prefix('+');
     if !unsigned.starts_with(|first: char| first.is_ascii_digit()) {
         return None;
     }

@@ -1,5 +1,7 @@
 //! Adopted members, before and while they converge.
 
+use std::assert_matches;
+
 use expect_test::expect;
 
 use super::*;
@@ -208,14 +210,14 @@ fn missing_certificate_copy_is_renewed_before_members_converge() {
     assert_ne!(converge_errors(&before, &next, &observed), "");
     // With its copies in place, an unresponsive member blocks the apply.
     let blocked = plan(&next, &observed).blocked;
-    assert!(matches!(blocked[..], [Blocker::CannotAdopt { .. }]), "{blocked:?}");
+    assert_matches!(blocked[..], [Blocker::CannotAdopt { .. }]);
 
     let copy = format!("{}.crt", stem(&next.name, &key("2"), Role::Server));
     host_mut(&mut observed, "2").certificates.insert(copy, CertificateFact::default());
     assert_eq!(converge_errors(&before, &next, &observed), "");
     let plan = plan(&next, &observed);
     let wave = plan.wave();
-    assert!(matches!(wave[..], [Step::KeepCertificates { .. }]), "{plan:?}");
+    assert_matches!(wave[..], [Step::KeepCertificates { .. }]);
     let takeovers = plan.steps.iter().filter(|step| matches!(step, Step::TakeOver { .. }));
     assert_eq!(takeovers.count(), 3, "{plan:?}");
 }

@@ -3,6 +3,8 @@ mod ending;
 mod rollback;
 mod unsupported_members;
 
+use std::assert_matches;
+
 use expect_test::{Expect, expect};
 use model::Diagnostics;
 
@@ -282,7 +284,7 @@ fn taken_over_majority_does_not_rejoin_a_member_that_forced_a_new_cluster() {
     relist(&mut observed, |members| members.truncate(1));
     let plan = crate::etcd_cluster::phases::plan(&desired, &observed);
     assert_eq!(plan.steps, []);
-    assert!(matches!(plan.blocked[..], [Blocker::SplitBrain(_)]), "{plan:?}");
+    assert_matches!(plan.blocked[..], [Blocker::SplitBrain(_)]);
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! Removal of the old members, and withdrawal of the new ones.
 
+use std::assert_matches;
+
 use super::*;
 
 #[test]
@@ -152,8 +154,8 @@ fn a_revocation_list_that_cannot_be_written_does_not_keep_the_old_members() {
     list.content = Some(render(&[7.into()].into()));
     let mut run = Run::new(observed.clone(), Some(fixture::plan(&desired, &observed).consent()));
     let wave = run.next(&desired, &observed).expect("a plan").wave();
-    assert!(matches!(wave[..], [Step::Revoke { .. }]), "{wave:?}");
+    assert_matches!(wave[..], [Step::Revoke { .. }]);
     run.complete(&wave[0]);
     let wave = run.next(&desired, &observed).expect("a plan").wave();
-    assert!(matches!(wave[..], [Step::RemoveOldMember { .. }]), "{wave:?}");
+    assert_matches!(wave[..], [Step::RemoveOldMember { .. }]);
 }

@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use expect_test::{Expect, expect};
 
 use super::*;
@@ -206,10 +208,7 @@ fn stopped_member_is_recognized_by_its_old_or_new_peer_url() {
     *text = text.replace("10.0.1.11:2380", "10.0.1.12:2380");
     silence(&mut observed, "1");
     let standing = standing(&desired(3), &observed, &key("1"));
-    assert!(
-        matches!(standing, Standing::Voter(member) if member.id == id(&key("1"))),
-        "{standing:?}"
-    );
+    assert_matches!(standing, Standing::Voter(member) if member.id == id(&key("1")));
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! Rotations that were interrupted, or that find damaged certificates or wiped hosts.
 
+use std::assert_matches;
+
 use expect_test::expect;
 use formats::etcd::alarm::Alarm;
 
@@ -174,13 +176,13 @@ fn an_outage_that_the_plan_did_not_announce_is_refused_before_any_step() {
     let view = View::of(moving(), damaged(3, &["2", "3"], Role::Peer));
     let second_task = |consent: Consent| {
         let mut rollout = Rollout::new(&view, &view.desired, Some(consent));
-        assert!(matches!(rollout.next_task(&view.observed), Some(Ok(Task::Observe(_)))));
+        assert_matches!(rollout.next_task(&view.observed), Some(Ok(Task::Observe(_))));
         rollout.next_task(&view.observed)
     };
     let of_healthy = forecast(&moving(), &observed(&desired(3))).consent;
-    assert!(matches!(second_task(of_healthy), Some(Err(Halt::Refused(_)))));
+    assert_matches!(second_task(of_healthy), Some(Err(Halt::Refused(_))));
     let of_damaged = forecast(&view.desired, &view.observed).consent;
-    assert!(matches!(second_task(of_damaged), Some(Ok(Task::Converge(_)))));
+    assert_matches!(second_task(of_damaged), Some(Ok(Task::Converge(_))));
 }
 
 #[test]
@@ -267,8 +269,8 @@ fn a_split_brain_blocks_the_full_restart() {
     let view = View::of(moving(), damaged(3, &["2", "3"], Role::Client));
     let consent = forecast(&view.desired, &view.observed).consent;
     let mut rollout = Rollout::new(&view, &view.desired, Some(consent));
-    assert!(matches!(rollout.next_task(&view.observed), Some(Ok(Task::Observe(_)))));
-    assert!(matches!(rollout.next_task(&facts), Some(Err(Halt::Blocked(_)))));
+    assert_matches!(rollout.next_task(&view.observed), Some(Ok(Task::Observe(_))));
+    assert_matches!(rollout.next_task(&facts), Some(Err(Halt::Blocked(_))));
 }
 
 #[test]
