@@ -1,18 +1,15 @@
 //! The progress of this process's long calls, which an observation can ask for while they run.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard},
-};
+use std::collections::BTreeMap;
 
-use formats::mutex::lock_ignoring_poison;
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::proto::ProgressFact;
 
 static RUNNING: Mutex<BTreeMap<String, ProgressFact>> = Mutex::new(BTreeMap::new());
 
 fn running() -> MutexGuard<'static, BTreeMap<String, ProgressFact>> {
-    lock_ignoring_poison(&RUNNING)
+    RUNNING.lock()
 }
 
 pub(crate) fn of(subject: &str) -> Option<ProgressFact> {

@@ -1,15 +1,15 @@
 //! The provider itself: its configuration block and its resources.
 
 use std::sync::{
-    Arc, Mutex,
+    Arc,
     atomic::{AtomicBool, Ordering},
 };
 
 use etcd_resources::{Etcd, EtcdConfig};
-use formats::mutex::lock_ignoring_poison;
 use futures::future::BoxFuture;
 use host::{Dial, HelperSource};
 use model::{Diagnostic, Diagnostics, Model, Path, Schema, Value};
+use parking_lot::Mutex;
 use runtime::{
     session::Session,
     ssh::{Logins, SshConfig},
@@ -138,7 +138,7 @@ impl Provider for EtcdProvider {
                 .then(|| Arc::new(self.open_session(&config, &mut diagnostics)));
             self.etcd.configure(session.clone(), &config.etcd, &mut diagnostics);
             self.talos.configure(session.clone(), &config.talos, &mut diagnostics);
-            *lock_ignoring_poison(&self.session) = session;
+            *self.session.lock() = session;
             self.is_read_only.store(config.ssh.is_read_only(), Ordering::Relaxed);
             diagnostics
         })
@@ -157,7 +157,7 @@ impl Provider for EtcdProvider {
 
     fn stop(&self) {
         // Calls in progress continue to the next safe point; only new connections are refused.
-        if let Some(session) = &*lock_ignoring_poison(&self.session) {
+        if let Some(session) = &*self.session.lock() {
             session.stop.send_replace(true);
             session.pool.stop();
         }

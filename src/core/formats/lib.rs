@@ -16,7 +16,6 @@ pub mod generation;
 mod keywords;
 pub mod leave;
 pub mod metrics;
-pub mod mutex;
 pub mod name;
 pub mod pki;
 #[cfg(test)]

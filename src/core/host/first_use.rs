@@ -2,10 +2,10 @@
 
 use std::{
     hash::{Hash, Hasher},
-    sync::{Arc, Mutex, MutexGuard},
+    sync::Arc,
 };
 
-use formats::mutex::lock_ignoring_poison;
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::{HostKey, HostKeyError};
 
@@ -91,7 +91,7 @@ impl FirstUse {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        lock_ignoring_poison(&self.0)
+        self.0.lock()
     }
 }
 

@@ -3,16 +3,11 @@
 //! Connects on first use, to many hosts concurrently, and once per host regardless of the number of
 //! callers. Replaces dead connections, and retries only transient errors.
 
-use std::{
-    collections::HashMap,
-    net::IpAddr,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::HashMap, net::IpAddr, sync::Arc, time::Duration};
 
 use aws_lc_rs::rand;
-use formats::mutex::lock_ignoring_poison;
 use futures::future::{BoxFuture, join_all};
+use parking_lot::Mutex;
 use tokio::{
     sync::{Mutex as AsyncMutex, watch},
     time::{Instant, sleep},
@@ -161,10 +156,8 @@ impl Pool {
         let jumps =
             std::iter::successors(target.profile.bastion.as_ref(), |hop| hop.bastion.as_deref());
         let hops = jumps.map(|hop| (&hop.host, hop.port)).chain([(&target.host, target.port)]);
-        hops.map(|(host, port)| {
-            quoted_banner(&lock_ignoring_poison(&self.0.sessions().banner(host, port)))
-        })
-        .collect()
+        hops.map(|(host, port)| quoted_banner(&self.0.sessions().banner(host, port).lock()))
+            .collect()
     }
 
     /// Whether a host has just failed to connect, or has not connected for `limit`.
@@ -291,7 +284,7 @@ impl Connect for Connections {
     fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
             let slots: Vec<_> = {
-                let mut slots = lock_ignoring_poison(&self.slots);
+                let mut slots = self.slots.lock();
                 slots.drain().map(|(_, slot)| slot).collect()
             };
             let closing = slots.iter().map(|slot| async {
@@ -307,7 +300,7 @@ impl Connect for Connections {
 
 impl Connections {
     fn slot(&self, target: &SshTarget) -> Arc<AsyncMutex<State>> {
-        let mut slots = lock_ignoring_poison(&self.slots);
+        let mut slots = self.slots.lock();
         Arc::clone(slots.entry(target.clone()).or_default())
     }
 

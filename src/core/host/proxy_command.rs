@@ -1,14 +1,9 @@
 //! A local command whose standard input and output carry an SSH connection, like OpenSSH's
 //! `ProxyCommand`.
 
-use std::{
-    io,
-    process::Stdio,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{io, process::Stdio, sync::Arc, time::Duration};
 
-use formats::mutex::lock_ignoring_poison;
+use parking_lot::Mutex;
 use tokio::{
     io::{AsyncReadExt, Join},
     process::{Child, ChildStdin, ChildStdout, Command},
@@ -71,7 +66,7 @@ impl ProxyProcess {
         let reader = tokio::spawn(async move {
             let mut buffer = [0; 1024];
             while let Ok(count @ 1..) = stderr.read(&mut buffer).await {
-                let mut tail = lock_ignoring_poison(&tail);
+                let mut tail = tail.lock();
                 tail.push(&buffer[..count]);
             }
         });
@@ -90,7 +85,7 @@ impl ProxyProcess {
             // A grandchild may keep the pipe open.
             let _ = timeout(EXIT_GRACE, &mut self.reader).await;
         }
-        let errors = lock_ignoring_poison(&self.errors);
+        let errors = self.errors.lock();
         Error::Proxy {
             host: self.host.clone(),
             reason: match (&error, code) {

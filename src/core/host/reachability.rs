@@ -1,8 +1,8 @@
 //! Which routes have not accepted a connection: one record for each, shared by all logins.
 
-use std::{collections::HashMap, sync::Mutex, time::Duration};
+use std::{collections::HashMap, time::Duration};
 
-use formats::mutex::lock_ignoring_poison;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::{Bastion, Error, SshTarget};
@@ -93,7 +93,7 @@ pub(crate) struct Reachability(Mutex<HashMap<Route, Record>>);
 
 impl Reachability {
     fn with<T>(&self, target: &SshTarget, access: impl FnOnce(&mut Record) -> T) -> T {
-        let mut routes = lock_ignoring_poison(&self.0);
+        let mut routes = self.0.lock();
         let record = routes.entry(Route::of(target)).or_default();
         record.pending.take_if(|since| since.elapsed() >= FAILURE_LIFETIME);
         access(record)

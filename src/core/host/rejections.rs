@@ -5,12 +5,9 @@
 //! keys too. So later attempts return the stored rejection: for a minute, or indefinitely if a
 //! password was rejected.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex},
-};
+use std::{collections::HashMap, sync::Arc};
 
-use formats::mutex::lock_ignoring_poison;
+use parking_lot::Mutex;
 use tokio::{sync::Mutex as AsyncMutex, time::Instant};
 
 use crate::{
@@ -32,7 +29,7 @@ impl Rejections {
         let profile = &target.profile;
         let key =
             (Route::of(target), user, profile.identities.clone(), profile.sudo_password.clone());
-        Arc::clone(lock_ignoring_poison(&self.0).entry(key).or_default())
+        Arc::clone(self.0.lock().entry(key).or_default())
     }
 
     /// Makes an attempt unless it is known to be rejected. Attempts with a password run one at a

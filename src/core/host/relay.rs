@@ -8,13 +8,13 @@ use std::{
     collections::HashMap,
     net::{IpAddr, SocketAddr},
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
 };
 
-use formats::mutex::lock_ignoring_poison;
+use parking_lot::Mutex;
 use tokio::{
     sync::{Mutex as AsyncMutex, OwnedMutexGuard},
     time::timeout,
@@ -47,13 +47,13 @@ pub(crate) struct Relay {
 
 impl Relay {
     pub(crate) fn add(&self, target: &SshTarget, address: IpAddr) {
-        let mut addresses = lock_ignoring_poison(&self.addresses);
+        let mut addresses = self.addresses.lock();
         addresses.insert((target.host.clone(), target.port), address);
     }
 
     /// The state of one connection attempt.
     pub(crate) fn participant(&self, target: &SshTarget) -> Participant<'_> {
-        let addresses = lock_ignoring_poison(&self.addresses);
+        let addresses = self.addresses.lock();
         Participant {
             relay: self,
             address: addresses.get(&(target.host.clone(), target.port)).copied(),
@@ -62,7 +62,7 @@ impl Relay {
     }
 
     fn slot(&self, architecture: Architecture) -> Slot {
-        let mut slots = lock_ignoring_poison(&self.slots);
+        let mut slots = self.slots.lock();
         Arc::clone(slots.entry(architecture).or_default())
     }
 }

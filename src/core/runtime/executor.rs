@@ -7,12 +7,11 @@
 use std::{
     collections::BTreeMap,
     fmt::{Debug, Display},
-    sync::Mutex,
     time::Duration,
 };
 
-use formats::mutex::lock_ignoring_poison;
 use futures::future::{BoxFuture, join, join_all};
+use parking_lot::Mutex;
 use tokio::{
     sync::watch,
     time::{Instant, sleep_until, timeout_at},
@@ -293,7 +292,7 @@ async fn wave<W: Work>(
         Ok(())
     }))
     .await;
-    let ended = ended.into_inner().expect("no holder panics");
+    let ended = ended.into_inner();
     if let Err(mut error) = results.into_iter().collect::<Result<(), _>>() {
         if let Error::Step { step, left, .. } = &mut error {
             // The other lanes ran to completion.
@@ -332,7 +331,7 @@ async fn in_order<W: Work>(
         if ensure != Ensure::NotNeeded || began.elapsed() >= FIRST_REMINDER_DELAY {
             info!("{step:#}: done in {:.1} s", began.elapsed().as_secs_f32());
         }
-        let mut ended = ended.lock().expect("no holder panics");
+        let mut ended = ended.lock();
         ended.push((step.clone(), ensure));
     }
     Ok(())
@@ -347,9 +346,7 @@ async fn log_reminders(step: &(impl Display + Sync), last_error: &Mutex<Option<S
     let mut elapsed = FIRST_REMINDER_DELAY;
     loop {
         sleep_until(began + elapsed).await;
-        let reason = lock_ignoring_poison(last_error)
-            .as_ref()
-            .map(|error| format!(" (last attempt: {error})"));
+        let reason = last_error.lock().as_ref().map(|error| format!(" (last attempt: {error})"));
         info!("{step:#}: running for {} s{}", elapsed.as_secs(), reason.unwrap_or_default());
         elapsed += REMINDER_INTERVAL;
     }
@@ -400,8 +397,7 @@ async fn run_step<W: Work>(
             return Err(failed(error));
         }
         debug!(step = %step, attempt, error = %error, "retrying the step");
-        *lock_ignoring_poison(last_error) =
-            formats::error::chain(&error).lines().next().map(str::to_owned);
+        *last_error.lock() = formats::error::chain(&error).lines().next().map(str::to_owned);
         last = Some(error);
         attempt += 1;
         back_off(&mut pause, limits).await;

@@ -3,11 +3,11 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Deref,
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::Duration,
 };
 
-use formats::{mutex::lock_ignoring_poison, name::NodeKey};
+use formats::name::NodeKey;
 use futures::{FutureExt as _, StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
 use host::{
     Client, Node, NodeError, Patience, SshTarget,
@@ -16,6 +16,7 @@ use host::{
     },
 };
 use model::{Diagnostic, Diagnostics};
+use parking_lot::Mutex;
 use planning::config::node::{NODES, NodeConfig};
 use tokio::time::{Instant, timeout_at};
 
@@ -198,7 +199,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
             tracing::debug!(node = %key, host = self.targets[key].host, call = name, "calling");
             let answer = send(node, limit(name)).await;
             if answer.is_ok() {
-                lock_ignoring_poison(&self.failing).remove(key);
+                self.failing.lock().remove(key);
             }
             answer.map_err(|source| HostError::Call { key: key.clone(), source: Box::new(source) })
         })
@@ -244,7 +245,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
             && self.targets[key].profile.is_read_only
             && !(error.is_unreachable() || error.is_wrong_key() || error.is_broken())
         {
-            lock_ignoring_poison(&self.unreported).insert(key.clone(), error.line());
+            self.unreported.lock().insert(key.clone(), error.line());
         }
         answer
     }
@@ -252,7 +253,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
     /// The reachable hosts on which an observation through the read-only login has failed, each
     /// with the cause.
     pub fn unreported(&self) -> BTreeMap<NodeKey, String> {
-        lock_ignoring_poison(&self.unreported).clone()
+        self.unreported.lock().clone()
     }
 
     /// Reads a cluster's users and roles on one host.
@@ -287,7 +288,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
                 _ => return Retry::Permanent,
             },
         };
-        let mut failing = lock_ignoring_poison(&self.failing);
+        let mut failing = self.failing.lock();
         let since = failing.entry(key.clone()).or_insert_with(Instant::now);
         if since.elapsed() < patience { kind } else { Retry::Permanent }
     }

@@ -1,14 +1,11 @@
 //! The progress of long work: lines in the log at level info, or bars on the terminal for a CLI
 //! command.
 
-use std::{
-    sync::{Mutex, OnceLock},
-    time::Duration,
-};
+use std::{sync::OnceLock, time::Duration};
 
-use formats::mutex::lock_ignoring_poison;
 use host::{Node, proto::ObserveRequest};
 use indicatif::{BinaryBytes, MultiProgress, ProgressBar, ProgressFinish, ProgressStyle};
+use parking_lot::Mutex;
 use tokio::{
     io::AsyncRead,
     time::{Instant, sleep},
@@ -108,7 +105,7 @@ impl Progress {
             }
             bar.set_position(done);
         }
-        let mut logged = lock_ignoring_poison(&self.logged);
+        let mut logged = self.logged.lock();
         let tenths = total.map_or(0, |total| done.saturating_mul(10) / total);
         if tenths > logged.tenths {
             logged.tenths = tenths;

@@ -1,9 +1,9 @@
 //! Whether the provider is configured. `C` is the context of one product.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use formats::mutex::lock_ignoring_poison;
 use model::{Diagnostic, Diagnostics, Path, State};
+use parking_lot::Mutex;
 use tf_plugin::provider::{Current, Outcome};
 
 pub enum Setup<C> {
@@ -25,7 +25,7 @@ impl<C> Default for Shared<C> {
 
 impl<C> Shared<C> {
     pub fn get(&self) -> Setup<C> {
-        match &*lock_ignoring_poison(&self.0) {
+        match &*self.0.lock() {
             Setup::Missing => Setup::Missing,
             Setup::Unknown => Setup::Unknown,
             Setup::Ready(context) => Setup::Ready(Arc::clone(context)),
@@ -34,8 +34,7 @@ impl<C> Shared<C> {
 
     /// `None` if the configuration is not wholly known.
     pub fn configure(&self, context: Option<C>) {
-        *lock_ignoring_poison(&self.0) =
-            context.map_or(Setup::Unknown, |context| Setup::Ready(Arc::new(context)));
+        *self.0.lock() = context.map_or(Setup::Unknown, |context| Setup::Ready(Arc::new(context)));
     }
 }
 

@@ -2,12 +2,13 @@
 //! is encrypted with the passphrase. A host that takes backups therefore needs neither the
 //! passphrase nor the memory that scrypt uses.
 
-use std::{collections::BTreeMap, sync::Mutex};
+use std::collections::BTreeMap;
 
 use age::{DecryptError, scrypt};
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use formats::{backup::ProtectedKey, mutex::lock_ignoring_poison};
+use formats::backup::ProtectedKey;
+use parking_lot::Mutex;
 use tokio::task::spawn_blocking;
 
 use crate::{
@@ -62,7 +63,7 @@ pub async fn protect_key(passphrase: String) -> Result<ProtectedKey, Error> {
 }
 
 fn protect(passphrase: String, work_factor: u8) -> Result<ProtectedKey, age::EncryptError> {
-    let _exclusive = lock_ignoring_poison(&UNLOCKED);
+    let _exclusive = UNLOCKED.lock();
     let (identity, recipient) = new_identity();
     let mut scrypt = scrypt::Recipient::new(passphrase.into());
     scrypt.set_work_factor(work_factor);
@@ -78,7 +79,7 @@ pub async fn passphrase_id(passphrase: String, schedule_id: String) -> Result<St
 }
 
 fn identify(passphrase: &str, schedule_id: &str, work_factor: u8) -> String {
-    let _exclusive = lock_ignoring_poison(&UNLOCKED);
+    let _exclusive = UNLOCKED.lock();
     let parameters = ::scrypt::Params::new(work_factor, 8, 1).expect("age uses these parameters");
     let salt = format!("passphrase ID of {schedule_id}");
     let mut id = [0; 16];
@@ -94,7 +95,7 @@ pub async fn unlock_key(identity: String, passphrase: String) -> Result<String, 
 }
 
 fn unlock(identity: String, passphrase: &str) -> Result<String, Error> {
-    let mut unlocked = lock_ignoring_poison(&UNLOCKED);
+    let mut unlocked = UNLOCKED.lock();
     let sealed = STANDARD.decode(&identity);
     let sealed = sealed.map_err(|error| failed(ErrorKind::Damaged, error.to_string()))?;
     let key = (identity, hex::encode(digest(&SHA256, passphrase.as_bytes())));

@@ -4,14 +4,15 @@ use std::{
     collections::{BTreeSet, HashMap},
     ops::Deref,
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
 };
 
-use formats::{mutex::lock_ignoring_poison, pki::serial::Serial};
+use formats::pki::serial::Serial;
 use host::{HostKey, Secret, SshTarget};
 use model::Diagnostic;
+use parking_lot::Mutex;
 use planner::{
     config::nodes::Nodes, lifecycle::dead_host::Reported, observation::holdings::Holding,
     pki::certificate::Certificate, release::checksums::Archives,
@@ -75,9 +76,7 @@ impl Context {
     }
 
     pub(crate) fn is_revoked(&self, cluster_id: &str, serial: Serial) -> bool {
-        lock_ignoring_poison(&self.revoked)
-            .get(cluster_id)
-            .is_some_and(|list| list.contains(&serial))
+        self.revoked.lock().get(cluster_id).is_some_and(|list| list.contains(&serial))
     }
 
     /// Whether a plan leaves this host unobserved instead of failing, as for a pull request: it has
@@ -128,7 +127,7 @@ impl Names {
         owner: &str,
         hosts: impl IntoIterator<Item = &'a str>,
     ) -> bool {
-        let mut taken = lock_ignoring_poison(&self.0);
+        let mut taken = self.0.lock();
         let requested: BTreeSet<_> =
             hosts.into_iter().map(|host| (when, owner.to_owned(), host.to_owned())).collect();
         if requested.iter().any(|name| taken.contains(name)) {
@@ -140,7 +139,7 @@ impl Names {
 
     /// Whether a creation in this run has reserved a name on any host.
     pub(crate) fn has(&self, when: When, name: &str) -> bool {
-        let taken = lock_ignoring_poison(&self.0);
+        let taken = self.0.lock();
         taken.iter().any(|(at, own, _)| *at == when && own == name)
     }
 }

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use formats::mutex::lock_ignoring_poison;
 use futures::future::BoxFuture;
 use model::{Attr, Diagnostics, Map, Model, Schema};
 use planner::{
@@ -125,7 +124,7 @@ impl EtcdSnapshot {
         // same.
         let id = state.cluster.or_default().id.cloned();
         let cluster = id.unwrap_or_else(|| state.talos.or_default().name.or_default());
-        let turn = Arc::clone(lock_ignoring_poison(&context.snapshots).entry(cluster).or_default());
+        let turn = Arc::clone(context.snapshots.lock().entry(cluster).or_default());
         let _turn = turn.lock().await;
         if let Some(source) = change.config.talos.known()
             && let Place::BucketOrDirectory(to) = &to

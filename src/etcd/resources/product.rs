@@ -1,8 +1,9 @@
 //! What the provider registers for etcd.
 
-use std::sync::{Arc, Mutex, atomic::AtomicBool};
+use std::sync::{Arc, atomic::AtomicBool};
 
 use model::Diagnostics;
+use parking_lot::Mutex;
 use planner::config::endpoint::check_base;
 use runtime::{session::Session, ssh::expand_home};
 use tf_plugin::{

@@ -6,11 +6,10 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Mutex,
     time::Duration,
 };
 
-use formats::mutex::lock_ignoring_poison;
+use parking_lot::Mutex;
 use planner::{
     config::common::Common,
     observation::{facts::Fact, observed::Facts},
@@ -35,32 +34,30 @@ impl StateIndex {
     /// Records an object that Core has in its state.
     pub(crate) fn note(&self, owner: String, state: &Common) {
         if let Some(id) = state.id.cloned() {
-            lock_ignoring_poison(&self.objects).insert(id, (owner, state.clone()));
+            self.objects.lock().insert(id, (owner, state.clone()));
         }
     }
 
     /// Records that a refresh has removed an object from the state, so no creation replaces it.
     pub(crate) fn release_name(&self, id: &str) {
-        lock_ignoring_poison(&self.objects)
-            .entry(id.to_owned())
-            .and_modify(|(owner, _)| owner.clear());
+        self.objects.lock().entry(id.to_owned()).and_modify(|(owner, _)| owner.clear());
     }
 
     pub(crate) fn note_move(&self, cluster_id: &str) {
-        lock_ignoring_poison(&self.moved).insert(cluster_id.to_owned());
+        self.moved.lock().insert(cluster_id.to_owned());
     }
 
     /// Whether a cluster may run on other hosts than these. Core refreshes it before the resources
     /// that refer to it, and may have saved its move without theirs.
     pub(crate) fn has_moved(&self, cluster_id: &str, hosts: &BTreeSet<&String>) -> bool {
         let nodes = self.get(cluster_id).unwrap_or_default().nodes.entries;
-        lock_ignoring_poison(&self.moved).contains(cluster_id)
+        self.moved.lock().contains(cluster_id)
             || nodes.values().any(|node| !hosts.contains(&node.host))
     }
 
     /// Whether Core has not passed any object to the provider yet.
     pub(crate) fn is_empty(&self) -> bool {
-        lock_ignoring_poison(&self.objects).is_empty()
+        self.objects.lock().is_empty()
     }
 
     /// Whether an object in the state has this ID.
@@ -70,7 +67,7 @@ impl StateIndex {
 
     /// The object with this ID.
     pub(crate) fn get(&self, id: &str) -> Option<Common> {
-        Some(lock_ignoring_poison(&self.objects).get(id)?.1.clone())
+        Some(self.objects.lock().get(id)?.1.clone())
     }
 
     /// Records that an object's removal is planned.
@@ -100,7 +97,7 @@ impl StateIndex {
 
     /// The ID and state of the object with this owner name, if that same object is on these hosts.
     pub(crate) fn find_on_hosts(&self, owner: &str, facts: &Facts) -> Option<(String, Common)> {
-        let objects = lock_ignoring_poison(&self.objects);
+        let objects = self.objects.lock();
         facts.values().filter_map(Fact::known).find_map(|host| {
             let (id, (name, state)) = objects.get_key_value(&host.owner.as_ref()?.id)?;
             (name == owner).then(|| (id.clone(), state.clone()))

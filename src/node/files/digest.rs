@@ -6,10 +6,11 @@ use std::{
     io::{self, Read},
     os::unix::fs::MetadataExt,
     path::Path,
-    sync::{LazyLock, Mutex},
+    sync::LazyLock,
 };
 
 use aws_lc_rs::digest::{Context, SHA256, digest};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 /// An incremental hash.
@@ -72,14 +73,14 @@ static CACHE: LazyLock<Mutex<HashMap<Identity, String>>> = LazyLock::new(Mutex::
 
 /// Caches a binary's hash, which was computed by this process or read from the ledger.
 pub(crate) fn remember(identity: Identity, sha256: String) {
-    CACHE.lock().expect("the mutex is not poisoned").insert(identity, sha256);
+    CACHE.lock().insert(identity, sha256);
 }
 
 /// The hash of a binary, cached by [`Identity`]. Several members on a host run the same binary, and
 /// hashing it for each would dominate the time of a plan.
 pub(crate) fn binary(path: &Path) -> io::Result<String> {
     let identity = Identity::of(path)?;
-    if let Some(known) = CACHE.lock().expect("the mutex is not poisoned").get(&identity) {
+    if let Some(known) = CACHE.lock().get(&identity) {
         return Ok(known.clone());
     }
     let sha256 = file(path)?;

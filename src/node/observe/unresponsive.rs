@@ -3,18 +3,17 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Mutex, MutexGuard},
     time::{Duration, Instant},
 };
 
-use formats::mutex::lock_ignoring_poison;
+use parking_lot::{Mutex, MutexGuard};
 
 const REMEMBERED: Duration = Duration::from_mins(1);
 
 static SINCE: Mutex<BTreeMap<String, Instant>> = Mutex::new(BTreeMap::new());
 
 fn since() -> MutexGuard<'static, BTreeMap<String, Instant>> {
-    lock_ignoring_poison(&SINCE)
+    SINCE.lock()
 }
 
 pub(super) fn contains(endpoint: &str) -> bool {

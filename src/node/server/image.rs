@@ -1,6 +1,5 @@
 //! Runs an image build in the background, and streams its events.
 
-use formats::mutex::lock_ignoring_poison;
 use store::ChunkReader;
 use tonic::{Request, Streaming};
 
@@ -21,7 +20,7 @@ pub(super) async fn stage_layouts(
         service.change(call, move |root, operator| {
             let staged = imager::Staged::unpack(root, operator, ChunkReader::new(chunks))?;
             let directory = staged.directory();
-            lock_ignoring_poison(&all).push(staged);
+            all.lock().push(staged);
             Ok(wire::StageLayoutsResponse { directory })
         })
     })
@@ -38,7 +37,7 @@ pub(super) fn build(
     let is_used = |staged: &mut imager::Staged| {
         request.layouts.iter().any(|layout| layout.path.starts_with(&staged.directory()))
     };
-    let staged = lock_ignoring_poison(&service.staged).extract_if(.., is_used).collect();
+    let staged = service.staged.lock().extract_if(.., is_used).collect();
     let (events, stream) = imager::Events::channel();
     let root = service.root.clone();
     let progress = events.clone();

@@ -24,7 +24,7 @@ pub(crate) struct Service {
     held: Arc<lock::HeldLocks>,
     in_flight: InFlight,
     /// The images for the builds that this connection is about to start.
-    pub(super) staged: Arc<std::sync::Mutex<Vec<crate::imager::Staged>>>,
+    pub(super) staged: Arc<parking_lot::Mutex<Vec<crate::imager::Staged>>>,
 }
 
 impl Service {

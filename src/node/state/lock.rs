@@ -6,9 +6,10 @@ use std::{
     io::{self, Seek, Write},
     os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt},
     path::Path,
-    sync::Mutex,
     time::{Duration, Instant},
 };
+
+use parking_lot::Mutex;
 
 use crate::{failure::Failed, files::root::Root, proto::failure::Kind};
 
@@ -63,20 +64,20 @@ impl HeldLocks {
         // Two resources that share this helper still exclude each other, because `flock`
         // distinguishes open files rather than processes.
         let lock = take(root, name, holder, wait)?;
-        let mut held = self.0.lock().expect("the mutex is not poisoned");
+        let mut held = self.0.lock();
         held.insert(name.to_owned(), (token.to_owned(), lock));
         Ok(false)
     }
 
     fn has(&self, name: &str, token: &str) -> bool {
-        let held = self.0.lock().expect("the mutex is not poisoned");
+        let held = self.0.lock();
         held.get(name).is_some_and(|(by, _)| by == token)
     }
 
     /// Releases a lock if this token holds it.
     pub(crate) fn release(&self, name: &str, token: &str) {
         if self.has(name, token) {
-            self.0.lock().expect("the mutex is not poisoned").remove(name);
+            self.0.lock().remove(name);
         }
     }
 }

@@ -4,9 +4,9 @@
 //! A static binary cannot load NSS modules, so this runs `getent`, or `id` if that is not
 //! installed.
 
-use std::{collections::BTreeMap, path::PathBuf, sync::Mutex, time::Duration};
+use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
-use formats::mutex::lock_ignoring_poison;
+use parking_lot::Mutex;
 
 use super::command;
 use crate::files::root::Root;
@@ -35,7 +35,7 @@ pub(crate) fn entry(root: &Root, table: &str, key: &str) -> Option<Vec<String>> 
     let getent = installed("getent");
     let has_getent = getent.is_some();
     let program = getent.or_else(|| installed("id"))?;
-    let cache = || lock_ignoring_poison(&CACHE);
+    let cache = || CACHE.lock();
     let cache_key = (program, table.to_owned(), key.to_owned());
     if let Some(fields) = cache().get(&cache_key) {
         return Some(fields.clone());

@@ -381,7 +381,7 @@ impl Upload<'_> {
         let body = self.content.body(self.descriptor, offset, meter, slot.clone()).await?;
         let sent = self.registries.send_once(call, Some(body));
         let result = self.watch(call, sent).await;
-        let unreadable = slot.lock().expect("no panic while it is locked").take();
+        let unreadable = slot.lock().take();
         unreadable.map_or(result, Err)
     }
 

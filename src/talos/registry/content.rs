@@ -1,13 +1,10 @@
 //! Sources of blob data. Each can be streamed from any offset, so that an upload can be resumed.
 
-use std::{
-    io::SeekFrom,
-    path::PathBuf,
-    sync::{Arc, Mutex},
-};
+use std::{io::SeekFrom, path::PathBuf, sync::Arc};
 
 use bytes::Bytes;
 use futures::stream::{self, BoxStream, StreamExt};
+use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncSeekExt};
 
 use crate::{
@@ -52,7 +49,7 @@ impl Content {
             }
             Err(error) => {
                 let text = error.to_string();
-                *slot.lock().expect("no panic while it is locked") = Some(error);
+                *slot.lock() = Some(error);
                 Err(std::io::Error::other(text))
             }
         });

@@ -92,7 +92,8 @@ impl Meter {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Mutex;
+
+    use parking_lot::Mutex;
 
     use super::*;
 
@@ -100,13 +101,13 @@ mod tests {
     fn counts_over_several_blobs() {
         let reported = Arc::new(Mutex::new(Vec::new()));
         let shared = reported.clone();
-        let progress = Progress::to(move |at| shared.lock().expect("one thread").push(at.done));
+        let progress = Progress::to(move |at| shared.lock().push(at.done));
         let meter = Meter::new(&progress, 10);
         meter.add(3);
         meter.set(1);
         meter.finish(4);
         meter.add(6);
         meter.finish(6);
-        assert_eq!(*reported.lock().expect("one thread"), [3, 1, 4, 10, 10]);
+        assert_eq!(*reported.lock(), [3, 1, 4, 10, 10]);
     }
 }

@@ -2,11 +2,11 @@
 
 use std::{
     collections::HashMap,
-    sync::Mutex,
     time::{Duration, Instant},
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use parking_lot::Mutex;
 use reqwest::{
     Url,
     header::{AUTHORIZATION, CONTENT_TYPE, HeaderValue},
@@ -57,7 +57,7 @@ struct Token {
 impl Tokens {
     /// The cached `Authorization` value, unless it has expired.
     pub(crate) fn get(&self, host: &str, scopes: &[String]) -> Option<HeaderValue> {
-        let known = self.0.lock().expect("no panic while it is locked");
+        let known = self.0.lock();
         let Token { value, expires_at } = known.get(&(host.to_owned(), scopes.join(" ")))?;
         if expires_at.is_some_and(|expires_at| expires_at <= Instant::now()) {
             return None;
@@ -76,10 +76,7 @@ impl Tokens {
             Instant::now() + lifetime.saturating_sub(EXPIRY_MARGIN.min(lifetime / 2))
         });
         let key = (host.to_owned(), scopes.join(" "));
-        self.0
-            .lock()
-            .expect("no panic while it is locked")
-            .insert(key, Token { value, expires_at });
+        self.0.lock().insert(key, Token { value, expires_at });
     }
 }
 

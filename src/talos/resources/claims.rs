@@ -4,12 +4,9 @@
 //! and deletes them in any order. Other states, and resources that Core does not pass to this
 //! process, are not tracked.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::{Mutex, MutexGuard},
-};
+use std::collections::{BTreeMap, BTreeSet};
 
-use formats::mutex::lock_ignoring_poison;
+use parking_lot::{Mutex, MutexGuard};
 use talos_planner::{Desired, Observed, Recorded, VolumeKey};
 use tokio::sync::{RwLock, RwLockReadGuard};
 
@@ -48,7 +45,7 @@ pub(crate) struct Claims {
 
 impl Claims {
     fn table(&self) -> MutexGuard<'_, Table> {
-        lock_ignoring_poison(&self.table)
+        self.table.lock()
     }
 
     /// Replaces the claims of `owner`. Returns a location that another resource claims for

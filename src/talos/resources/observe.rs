@@ -1,8 +1,9 @@
 //! Observes the factory, storages, tags and local files. Read-only.
 
-use std::{collections::BTreeMap, sync::Mutex, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 use futures::future::join_all;
+use parking_lot::Mutex;
 use planning::fact::Fact;
 use registry::{Reference, Registries};
 use talos_planner::{
@@ -222,7 +223,7 @@ async fn storages(
             let actual = actual.and_then(|actual| absent_as_outage(before, &query, actual));
             if let Err(fault) = &actual {
                 if let Some(reason) = fault.refused() {
-                    let mut refused = refused.lock().expect("no holder panics");
+                    let mut refused = refused.lock();
                     refused.get_or_insert(reason);
                 }
                 missing_for_read = fault.missing_privileges();
@@ -245,7 +246,7 @@ async fn storages(
         }
         storages.entry(storage).or_default().insert(node, fact);
     }
-    let refused = refused.into_inner().expect("no holder panics");
+    let refused = refused.into_inner();
     (storages, missing_privileges, refused)
 }
 

@@ -3,20 +3,12 @@
 //! A company's file can list 100,000 hosts, and an apply opens many connections. A file is read
 //! again only when it has changed, as it does when another resource adds the key of a new machine.
 
-use std::{
-    collections::HashMap,
-    fs, io,
-    os::unix::fs::MetadataExt as _,
-    path::Path,
-    sync::{Arc, Mutex},
-};
+use std::{collections::HashMap, fs, io, os::unix::fs::MetadataExt as _, path::Path, sync::Arc};
 
 use aws_lc_rs::hmac;
 use base64::{Engine, engine::general_purpose::STANDARD};
-use formats::{
-    mutex::lock_ignoring_poison,
-    text::{decode, normalize},
-};
+use formats::text::{decode, normalize};
+use parking_lot::Mutex;
 
 use super::{Marker, ReadError, glob};
 
@@ -62,7 +54,7 @@ impl Sources {
         let version =
             metadata.map(|file| (file.ino(), file.len(), file.ctime(), file.ctime_nsec()));
         let origin = Origin::File(path.into());
-        let mut sources = lock_ignoring_poison(&self.0);
+        let mut sources = self.0.lock();
         if let Some((_, lines)) = sources.get(&origin).filter(|(known, _)| *known == version) {
             return Ok(Arc::clone(lines));
         }
@@ -76,7 +68,7 @@ impl Sources {
     }
 
     pub(super) fn text(&self, text: &str) -> Lines {
-        let mut sources = lock_ignoring_poison(&self.0);
+        let mut sources = self.0.lock();
         let entry = sources.entry(Origin::Text(text.to_owned()));
         Arc::clone(&entry.or_insert_with(|| (None, parse(&normalize(text)))).1)
     }

@@ -9,9 +9,9 @@ use std::{
     os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
     process::{Child, Stdio},
-    sync::{Mutex, PoisonError},
 };
 
+use parking_lot::Mutex;
 use tempfile::TempDir;
 
 use super::wait_until;
@@ -61,7 +61,7 @@ fn place(path: &Path) -> String {
     type Keys = BTreeMap<OsString, (String, String)>;
     static KEYS: Mutex<Keys> = Mutex::new(BTreeMap::new());
     let name = path.file_name().expect("a name").to_owned();
-    let mut keys = KEYS.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut keys = KEYS.lock();
     let (private, public) = keys.entry(name).or_insert_with_key(|name| {
         let kind = name.to_str().and_then(|name| name.split('_').nth(1)).expect("the type");
         let public = keygen(kind, path, "");

@@ -10,7 +10,7 @@ struct Failing {
 
 impl Dial for Failing {
     fn dial(&self, _: &SshTarget) -> Result<Wire, Error> {
-        lock_ignoring_poison(&self.attempts).push(Instant::now());
+        self.attempts.lock().push(Instant::now());
         Err(self.error.clone())
     }
 }
@@ -28,7 +28,7 @@ async fn attempts(error: Error, is_new_machine: bool) -> Vec<Instant> {
         join_all(targets.iter().map(|target| pool.retry(target, is_new_machine))).await;
         sleep(Duration::from_secs(1)).await;
     }
-    lock_ignoring_poison(&host.attempts).clone()
+    host.attempts.lock().clone()
 }
 
 #[tokio::test(start_paused = true)]

@@ -8,7 +8,7 @@ use std::{
     sync::Arc,
 };
 
-use formats::{mutex::lock_ignoring_poison, text::decode};
+use formats::text::decode;
 use russh::{
     AgentAuthError, MethodKind, MethodSet,
     client::{AuthResult, Handle, KeyboardInteractiveAuthResponse},
@@ -69,7 +69,7 @@ pub(crate) async fn login(
         was_disconnected,
         was_rejected: login.was_rejected,
         sent_password: login.sent_password,
-        banner: lock_ignoring_poison(banner).as_str().into(),
+        banner: banner.lock().as_str().into(),
     })
 }
 

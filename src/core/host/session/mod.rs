@@ -8,14 +8,10 @@ mod dial;
 mod peer;
 mod shared;
 
-use std::{
-    io,
-    net::SocketAddr,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use russh::{
     Preferred,
     client::{self, Handle},
@@ -25,7 +21,6 @@ use tokio::time::timeout;
 
 use algorithms::{ALGORITHMS, CIPHERS, key_exchanges, same_type, without_key_type};
 use dial::dial;
-use formats::mutex::lock_ignoring_poison;
 use peer::Peer;
 pub(crate) use shared::Shared;
 
@@ -126,7 +121,7 @@ impl Hop<'_> {
         let is_direct = through.is_none() && self.proxy_command.is_none();
         let addresses = if is_direct { self.addresses().await? } else { Vec::new() };
         let banner = self.shared.banner(self.host, self.port);
-        lock_ignoring_poison(&banner).clear();
+        banner.lock().clear();
         let (name, port) = self.known_as();
         let known = KnownKeys::read(&self.shared.known_hosts, self.known_hosts, name, port)?;
         let mut algorithms = self.algorithms(&known);
@@ -156,7 +151,7 @@ impl Hop<'_> {
                     timeout(self.timing.login, login)
                         .await
                         .unwrap_or_else(|_| Err(self.timeout(self.timing.login, LOGGING_IN)))?;
-                    lock_ignoring_poison(&banner).clear();
+                    banner.lock().clear();
                     // The key is pinned only after the login, because cloud-init replaces the
                     // image's host keys before it authorizes ours.
                     if let Some((first_use, key)) = self.first_use.zip(key) {
@@ -256,7 +251,7 @@ impl Hop<'_> {
                 client::connect_stream(config, channel.into_stream(), peer).await
             }
         };
-        let verdict = lock_ignoring_poison(&verdict).take();
+        let verdict = verdict.lock().take();
         match (handshake, verdict) {
             (_, Some(Err(rejection))) => Err(Error::HostKey(Arc::new(rejection))),
             (Ok(handle), verdict) => Ok((handle, verdict.and_then(Result::ok).flatten())),
@@ -323,7 +318,7 @@ impl Hop<'_> {
             port: self.port,
             seconds: limit.as_secs(),
             doing,
-            banner: lock_ignoring_poison(&self.shared.banner(self.host, self.port)).clone(),
+            banner: self.shared.banner(self.host, self.port).lock().clone(),
         }
     }
 

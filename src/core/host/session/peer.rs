@@ -1,11 +1,11 @@
 //! Verifies the server's host key, and rejects the channels that it opens.
 
 use std::{
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::{SystemTime, UNIX_EPOCH},
 };
 
-use formats::mutex::lock_ignoring_poison;
+use parking_lot::Mutex;
 use russh::{
     Channel,
     client::{self, ChannelOpenHandle, Msg},
@@ -129,7 +129,7 @@ impl client::Handler for Peer {
         let rejection = self.revocation(presented).await.or_else(|| self.verify(presented));
         let is_trusted = rejection.is_none();
         let key = (!self.is_certified(presented)).then(|| presented.public_key());
-        *lock_ignoring_poison(&self.verdict) = Some(rejection.map_or(Ok(key), Err));
+        *self.verdict.lock() = Some(rejection.map_or(Ok(key), Err));
         Ok(is_trusted)
     }
 
@@ -138,7 +138,7 @@ impl client::Handler for Peer {
         banner: &str,
         _: &mut client::Session,
     ) -> Result<(), russh::Error> {
-        let mut received = lock_ignoring_poison(&self.banner);
+        let mut received = self.banner.lock();
         *received = text::excerpt(&format!("{received}\n{banner}"));
         info!(host = self.host, banner = *received, "received the SSH banner");
         Ok(())

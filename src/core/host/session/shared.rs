@@ -1,12 +1,9 @@
 //! What the sessions of a pool share: one connection to each jump host, the login banners, and the
 //! known hosts.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex},
-};
+use std::{collections::HashMap, sync::Arc};
 
-use formats::mutex::lock_ignoring_poison;
+use parking_lot::Mutex;
 use tokio::{sync::Mutex as AsyncMutex, time::Instant};
 
 use super::{Hop, Session, open};
@@ -33,7 +30,7 @@ pub(crate) struct Shared {
 
 impl Shared {
     pub(crate) fn banner(&self, host: &str, port: u16) -> Banner {
-        Arc::clone(lock_ignoring_poison(&self.banners).entry((host.to_owned(), port)).or_default())
+        Arc::clone(self.banners.lock().entry((host.to_owned(), port)).or_default())
     }
 
     /// The session of the jump host before `next`. A login for each host behind it would exceed
@@ -46,7 +43,7 @@ impl Shared {
         let requested = Instant::now();
         let timing = next.timing;
         let key = (bastion.clone(), next.proxy_command.map(str::to_owned));
-        let slot = Arc::clone(lock_ignoring_poison(&self.bastions).entry(key).or_default());
+        let slot = Arc::clone(self.bastions.lock().entry(key).or_default());
         let mut last = slot.lock().await;
         if let Some(last) = &mut *last {
             let is_fresh = last.ended >= requested;
@@ -80,6 +77,6 @@ impl Shared {
 
     /// Closes each connection to a jump host with the last session that it carries.
     pub(crate) fn release(&self) {
-        lock_ignoring_poison(&self.bastions).clear();
+        self.bastions.lock().clear();
     }
 }

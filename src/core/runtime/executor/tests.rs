@@ -29,7 +29,7 @@ impl Work for Script {
 
     fn next(&self) -> BoxFuture<'_, Result<Next<Step>, Broken>> {
         Box::pin(async move {
-            let mut waves = self.0.lock().expect("no holder panics");
+            let mut waves = self.0.lock();
             let wave = waves.pop_front().unwrap_or_default();
             let mut left = wave.clone();
             left.extend(waves.iter().flatten());

@@ -8,16 +8,11 @@ mod properties;
 mod record;
 mod settings;
 
-use std::{
-    collections::BTreeMap,
-    env,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeMap, env, sync::Arc, time::Duration};
 
-use formats::mutex::lock_ignoring_poison;
 use host::{FirstUse, Identity, SshTarget};
 use model::{Diagnostic, Diagnostics};
+use parking_lot::Mutex;
 use planning::config::node::NodeConfig;
 
 use self::{config::NamedProfile, record::RecordedProfile};
@@ -115,7 +110,9 @@ impl Logins {
         if own.key().is_some() {
             return Some(own);
         }
-        let pins: Vec<FirstUse> = lock_ignoring_poison(&self.pins)
+        let pins: Vec<FirstUse> = self
+            .pins
+            .lock()
             .iter()
             .filter(|((host, port, profile, _), pin)| {
                 *host == node.host
@@ -148,7 +145,7 @@ impl Logins {
         applies.then(|| {
             let node = node.clone();
             let key = (node.host, node.port, node.ssh_profile, node.machine);
-            lock_ignoring_poison(&self.pins).entry(key).or_default().clone()
+            self.pins.lock().entry(key).or_default().clone()
         })
     }
 

@@ -11,11 +11,10 @@ use std::{
     io::{ErrorKind, Write as _},
     path::{Path, PathBuf},
     process::{Command, Stdio},
-    sync::Mutex,
     time::Duration,
 };
 
-use formats::mutex::lock_ignoring_poison;
+use parking_lot::Mutex;
 
 use super::expand_home;
 
@@ -85,7 +84,7 @@ impl ConfigFile {
     }
 
     pub(super) fn resolve(&self, query: &Query) -> Result<HostConfig, String> {
-        let mut answers = lock_ignoring_poison(&self.answers);
+        let mut answers = self.answers.lock();
         let answer = answers.entry(query.clone());
         answer.or_insert_with(|| self.look_up(query)).clone()
     }

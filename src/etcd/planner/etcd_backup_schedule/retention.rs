@@ -98,8 +98,7 @@ fn read_tiers(config: &RetentionConfig, is_enforced: bool, diagnostics: &mut Dia
 mod tests {
     use crate::etcd_backup_schedule::{
         Config,
-        fixture::{config, desired, key, retention, validate},
-        install::job,
+        fixture::{config, retention, validate},
     };
 
     #[test]

@@ -5,9 +5,9 @@
 //! upload is measured while it runs. Once one is slow, hosts try the download first, until that
 //! fails on one of them, or is slower.
 
-use std::{sync::Mutex, time::Duration};
+use std::time::Duration;
 
-use formats::mutex::lock_ignoring_poison;
+use parking_lot::Mutex;
 use tokio::time::sleep;
 
 /// The buffers of the connection fill at once, which says nothing about the link.
@@ -38,14 +38,14 @@ impl SlowLink {
     /// than the upload would take, because the slow link may be the hosts' own, which all their
     /// downloads share.
     pub(crate) fn download_limit_s(&self, size_bytes: u64) -> Option<u32> {
-        let Verdict::Slow { bytes_per_s } = *lock_ignoring_poison(&self.0) else { return None };
+        let Verdict::Slow { bytes_per_s } = *self.0.lock() else { return None };
         let limit_s = MIN_DOWNLOAD_LIMIT_S.max(4 * size_bytes / bytes_per_s);
         Some(limit_s.try_into().unwrap_or(u32::MAX))
     }
 
     /// A download that took longer than the upload would have counts as failed.
     pub(crate) fn record_download(&self, size_bytes: u64, elapsed: Duration) {
-        let mut verdict = lock_ignoring_poison(&self.0);
+        let mut verdict = self.0.lock();
         if let Verdict::Slow { bytes_per_s } = *verdict
             && elapsed.as_secs() > size_bytes / bytes_per_s
         {
@@ -54,7 +54,7 @@ impl SlowLink {
     }
 
     pub(crate) fn record_failed_download(&self) {
-        *lock_ignoring_poison(&self.0) = Verdict::DownloadFailed;
+        *self.0.lock() = Verdict::DownloadFailed;
     }
 
     /// Completes when this upload turns out to be slow, unless a download has failed.
@@ -67,7 +67,7 @@ impl SlowLink {
             let bytes_per_s = (sent - buffered) / elapsed_s;
             // Without progress, the host is waiting for another installation of the archive.
             let remaining_s = size_bytes.saturating_sub(sent).checked_div(bytes_per_s);
-            let mut verdict = lock_ignoring_poison(&self.0);
+            let mut verdict = self.0.lock();
             let limit_s = if *verdict == Verdict::NotSlow { SLOW_S } else { NEARLY_DONE_S };
             if remaining_s > Some(limit_s) && *verdict != Verdict::DownloadFailed {
                 *verdict = Verdict::Slow { bytes_per_s };

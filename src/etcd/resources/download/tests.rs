@@ -4,10 +4,9 @@ use std::{
     assert_matches,
     io::{BufRead, BufReader, Write},
     net::TcpListener,
-    sync::Mutex as Shared,
 };
 
-use formats::mutex::lock_ignoring_poison;
+use parking_lot::Mutex as Shared;
 
 use super::*;
 
@@ -88,7 +87,7 @@ fn server(files: Vec<(String, u16, Vec<u8>, usize)>) -> (String, Requests) {
                 body.len()
             );
             let body = if method == "HEAD" { &[] } else { &body[..body.len() - short] };
-            lock_ignoring_poison(&noted).push(request.clone());
+            noted.lock().push(request.clone());
             // Clients may disconnect at any time.
             let _ = stream.write_all(&[head.as_bytes(), body].concat());
         }
@@ -116,7 +115,7 @@ fn by_http(url: &str, cache: &Path) -> Downloads {
 }
 
 fn archive_requests(requests: &Requests) -> usize {
-    let requests = lock_ignoring_poison(requests);
+    let requests = requests.lock();
     requests.iter().filter(|request| request.ends_with(ARCHIVE)).count()
 }
 
@@ -182,7 +181,7 @@ async fn a_plan_checks_availability_without_fetching() {
     let downloads = by_http(&url, cache.path());
     let offered = downloads.offers(&release(), Some(&expected())).await;
     offered.expect("it is there");
-    let requests = lock_ignoring_poison(&requests).clone();
+    let requests = requests.lock().clone();
     assert_eq!(requests, [format!("HEAD /etcd/v3.5.37/{ARCHIVE}")]);
 }
 
@@ -213,7 +212,7 @@ async fn a_known_checksum_overrides_the_mirrors_checksum_file() {
     let text = error.expect_err("a poisoned archive").to_string();
     assert!(text.contains(SHA256) && text.contains("the table"), "{text}");
     // No other source has its checksum, and an attacker on the network could replace both files.
-    let requests = || lock_ignoring_poison(&requests).len();
+    let requests = || requests.lock().len();
     let before = requests();
     for error in [
         downloads.archive(&release(), None).await.map(|_| ()),

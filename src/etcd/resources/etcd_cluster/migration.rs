@@ -112,7 +112,7 @@ pub(super) async fn withdraw(
         .await
         .map_err(|error| error.diagnostic(format!("{what} could not start")))?;
     let job = Job {
-        warnings: &std::sync::Mutex::default(),
+        warnings: &parking_lot::Mutex::default(),
         leaving: None,
         target,
         desired: &desired,

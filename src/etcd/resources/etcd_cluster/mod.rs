@@ -21,7 +21,6 @@ mod work;
 use std::{sync::Arc, time::Duration};
 
 pub(crate) use abandoned::{has_left, is_abandoned, is_being_created, remove_unfinished};
-use formats::mutex::lock_ignoring_poison;
 use futures::future::BoxFuture;
 use host::proto::{ObserveRequest, RecordedCalls};
 use model::{Attr, Diagnostics};
@@ -337,7 +336,7 @@ impl ResourceType for EtcdCluster {
 
     fn after_refresh(context: &Context, state: &Config, observed: &mut Observed) {
         let common = &state.common;
-        lock_ignoring_poison(&context.revoked).insert(common.id.or_default(), observed.revoked());
+        context.revoked.lock().insert(common.id.or_default(), observed.revoked());
         if !is_protected(&common.deletion_protection) && common.forget_unreachable.is_true() {
             context.note_disposable(&common.id.or_default());
         }

@@ -1,11 +1,11 @@
 //! Applies a plan: reads the rules, and gives the planner's steps to the executor until none is
 //! left.
 
-use std::{fmt, mem, sync::Mutex, time::Duration};
+use std::{fmt, mem, time::Duration};
 
-use formats::mutex::lock_ignoring_poison;
 use futures::future::BoxFuture;
 use model::{Diagnostic, Diagnostics};
+use parking_lot::Mutex;
 use planner::{
     etcd_rbac::{
         Config, Desired, Rules, Step, batches, check_announced, check_cluster_version,
@@ -84,7 +84,7 @@ impl Work for Run<'_> {
             let read = self.members.read().await;
             let (node, observed) =
                 read.map_err(|error| self.classify_failure("read users and roles", error))?;
-            let rounds = lock_ignoring_poison(&self.progress).rounds;
+            let rounds = self.progress.lock().rounds;
             let applied = match rounds {
                 0 => &self.baseline.applied,
                 _ => &self.desired.password_versions,
@@ -109,7 +109,7 @@ impl Work for Run<'_> {
                 self.check_version(first, &steps, &observed.cluster_version)?;
                 self.check(&differences).await.map_err(Failure::Permanent)?;
             }
-            let mut progress = lock_ignoring_poison(&self.progress);
+            let mut progress = self.progress.lock();
             progress.has_ended_reading |= ends_reading(&observed.rules, &self.desired.rules, &[]);
             progress.rules = observed.rules;
             progress.rounds += 1;
@@ -167,7 +167,7 @@ impl Run<'_> {
             result = timeout(limit, executor::run(self, limits)) => result.ok(),
             _ = signal.wait_for(|is_stopped| *is_stopped) => None,
         };
-        let progress = mem::take(&mut *lock_ignoring_poison(&self.progress));
+        let progress = mem::take(&mut *self.progress.lock());
         let why = match result {
             Some(Ok(_)) => return Ok(progress),
             _ if *stop.borrow() => "was cancelled".to_owned(),
@@ -187,7 +187,7 @@ impl Run<'_> {
             let summary = format!("{}: cannot {action}", self.config.title());
             return Failure::Permanent(error.diagnostic(summary).into());
         }
-        let mut progress = lock_ignoring_poison(&self.progress);
+        let mut progress = self.progress.lock();
         progress.rounds = 0;
         progress.last_failure =
             format!("Cannot {action}: {}\n", diagnostics::sentence(&error.line()));

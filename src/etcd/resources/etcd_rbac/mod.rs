@@ -4,10 +4,11 @@ mod apply;
 mod baseline;
 mod members;
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use model::{Attr, Diagnostic, Diagnostics, Model as _, Path, Schema, field::Field as _};
+use parking_lot::Mutex;
 use planner::{
     config::timeouts::Operation,
     etcd_rbac::{

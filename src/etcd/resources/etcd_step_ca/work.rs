@@ -1,8 +1,8 @@
 //! Performs a CA's steps through the helper on each host.
 
-use std::{collections::BTreeSet, sync::Mutex, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
 
-use formats::{mutex::lock_ignoring_poison, unit_state::ActiveState};
+use formats::unit_state::ActiveState;
 use futures::future::{BoxFuture, join_all};
 use host::{
     proto::{
@@ -11,6 +11,7 @@ use host::{
     },
     rpc,
 };
+use parking_lot::Mutex;
 use planner::{
     etcd_step_ca as planner_ca,
     etcd_step_ca::{Desired, Observed, Part, Step},
@@ -72,7 +73,7 @@ pub(super) async fn run(job: Job<'_, EtcdStepCa>, limits: Limits) -> RunResult {
     };
     let result = on_hosts::run(&work, limits).await;
     // A CA whose creation failed has issued no certificate yet.
-    RunResult::of(result, work.last_observed.into_inner().unwrap_or_default())
+    RunResult::of(result, work.last_observed.into_inner())
 }
 
 impl CaWork<'_> {
@@ -112,14 +113,14 @@ impl CaWork<'_> {
 
     /// The symlink that the unit starts on the host of a node.
     fn link(&self, key: &NodeKey) -> &'static str {
-        let last_observed = lock_ignoring_poison(&self.last_observed);
+        let last_observed = self.last_observed.lock();
         let instance = self.desired.instance.as_ref();
         let host = last_observed.host(key);
         host.map_or(planner_ca::LINK, |host| planner_ca::link(instance, host))
     }
 
     fn manifest(&self, step: &Step) -> String {
-        let last_observed = lock_ignoring_poison(&self.last_observed);
+        let last_observed = self.last_observed.lock();
         planner_ca::manifest(self.desired, &last_observed, step).to_json()
     }
 
@@ -128,7 +129,9 @@ impl CaWork<'_> {
     }
 
     async fn prepare(&self, key: &NodeKey, step: &Step) -> Result<Ensure, HostError> {
-        let is_held = lock_ignoring_poison(&self.last_observed)
+        let is_held = self
+            .last_observed
+            .lock()
             .host(key)
             .is_some_and(|host| planner_ca::is_port_held(self.desired, host));
         self.record(key, step, !is_held).await?;
@@ -164,13 +167,12 @@ impl CaWork<'_> {
     }
 
     fn versions(&self, key: &NodeKey) -> planner_ca::Versions {
-        planner_ca::Versions::on(self.desired, &lock_ignoring_poison(&self.last_observed), key)
+        planner_ca::Versions::on(self.desired, &self.last_observed.lock(), key)
     }
 
     async fn install(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        let machine = lock_ignoring_poison(&self.last_observed)
-            .host(key)
-            .map_or_default(|host| host.architecture.clone());
+        let machine =
+            self.last_observed.lock().host(key).map_or_default(|host| host.architecture.clone());
         let versions = self.versions(key);
         let installation = binaries::Installation {
             owner: &self.desired.owner(),
@@ -281,7 +283,7 @@ impl CaWork<'_> {
         if fact.healthy {
             return Ok(Ensure::NotNeeded);
         }
-        let since = *lock_ignoring_poison(&self.waiting_since).get_or_insert_with(Instant::now);
+        let since = *self.waiting_since.lock().get_or_insert_with(Instant::now);
         let mut units = response.units.iter();
         let limit = if units.any(|unit| {
             ActiveState::parse(&unit.active_state) == ActiveState::Active && unit.restarts == 0
@@ -320,7 +322,7 @@ impl Work for CaWork<'_> {
             steps.retain(|step| {
                 self.job.announced.is_some() || !matches!(step, Step::ClaimCreation { .. })
             });
-            *lock_ignoring_poison(&self.last_observed) = observed;
+            *self.last_observed.lock() = observed;
             Ok(Next { wave: planner_ca::wave(self.desired, &steps), left: steps, blocked })
         })
     }

@@ -1,9 +1,8 @@
 //! Creates a resource, or resumes an interrupted creation.
 
-use std::sync::Mutex;
-
 use futures::future::join;
 use model::{Diagnostic, Diagnostics};
+use parking_lot::Mutex;
 use planner::{
     config::{common::Common, timeouts::Operation},
     lifecycle::{
@@ -183,7 +182,7 @@ async fn create_locked<K: ResourceType>(
     let mut run_result =
         K::run(job, context.limits(change.planned.common().timeouts.limit(Operation::Create)))
             .await;
-    let mut warnings: Diagnostics = of_steps.into_inner().unwrap_or_default();
+    let mut warnings: Diagnostics = of_steps.into_inner();
     if !change.is_creation() && (run_result.result.is_ok() || run_result.exists) {
         let prior = &K::read(&change.prior, &context.archives, &mut Diagnostics::new());
         warnings.extend(K::notify(target, Event::Changed { prior }).await);

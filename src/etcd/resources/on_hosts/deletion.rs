@@ -1,6 +1,5 @@
 //! Deletion protection, and the removal of a resource from its hosts.
 
-use formats::mutex::lock_ignoring_poison;
 use futures::future::join_all;
 use host::{SshTarget, proto::RemoveRequest, rpc};
 use model::{Attr, Diagnostic, Diagnostics, Path};
@@ -114,7 +113,7 @@ pub(super) fn warn_forgotten(
     hosts: &[&SshTarget],
 ) -> Option<Diagnostic> {
     let logins: Vec<_> = hosts.iter().map(|target| (&*target.host, as_root(target))).collect();
-    lock_ignoring_poison(&context.dead_hosts).forget(
+    context.dead_hosts.lock().forget(
         (&desired.owner(), id),
         desired.removed_with_owner().as_deref(),
         &logins,

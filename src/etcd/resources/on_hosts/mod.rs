@@ -29,16 +29,12 @@ mod unfinished;
 mod unsaved;
 mod update;
 
-use std::{
-    collections::BTreeMap,
-    marker::PhantomData,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeMap, marker::PhantomData, sync::Arc, time::Duration};
+
+use parking_lot::Mutex;
 
 pub(crate) use attributes::Hosted;
 pub(crate) use delete::remove_from_hosts;
-use formats::mutex::lock_ignoring_poison;
 use futures::future::BoxFuture;
 use host::proto::{ObserveRequest, RecordedCalls};
 pub(crate) use joining::check_joining;
@@ -392,7 +388,7 @@ async fn finish<K: ResourceType>(
 }
 
 fn take_issued(context: &Context, id: &str) -> Vec<Holding> {
-    lock_ignoring_poison(&context.issued).remove(id).unwrap_or_default()
+    context.issued.lock().remove(id).unwrap_or_default()
 }
 
 /// Sets all attributes that follow from an observation.

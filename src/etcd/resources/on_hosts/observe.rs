@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use formats::mutex::lock_ignoring_poison;
 use host::proto::ObserveRequest;
 use model::{Diagnostic, Diagnostics, Severity};
 use planner::{
@@ -116,8 +115,7 @@ pub(crate) fn warn_unobserved<D: OnHosts>(
         let host = target.host.as_str();
         let Some(error) = error.filter(|error| !error.is_unreachable()) else {
             let impact = view.desired.diagnose(&view.observed).impacts.remove(key);
-            let warning =
-                lock_ignoring_poison(&hosts.context().dead_hosts).warn(&what, host, why, impact);
+            let warning = hosts.context().dead_hosts.lock().warn(&what, host, why, impact);
             let hint = error.map_or_default(|error| sentence(&error.hint()));
             warnings
                 .extend(warning.map(|one| (host, one.at(NODES.key(key.as_str())).with_hint(hint))));
@@ -133,7 +131,10 @@ pub(crate) fn warn_unobserved<D: OnHosts>(
             format!("Host {host} could not be observed")
         });
         if is_wrong_key && let Some(expected) = target.host_key.clone() {
-            lock_ignoring_poison(&hosts.context().wrong_keys)
+            hosts
+                .context()
+                .wrong_keys
+                .lock()
                 .insert((target.host.clone(), expected), diagnostic.clone());
         } else if is_broken || is_wrong_key {
             diagnostics.push(diagnostic);
@@ -149,14 +150,14 @@ pub(crate) fn warn_unobserved<D: OnHosts>(
 
 /// The nodes whose hosts [`warn_unobserved`] has reported as unreachable in this run.
 pub(super) fn reported_unreachable(hosts: &Hosts) -> BTreeSet<NodeKey> {
-    let reported = lock_ignoring_poison(&hosts.context().dead_hosts);
+    let reported = hosts.context().dead_hosts.lock();
     hosts.keys().filter(|key| reported.has(&hosts.target(key).host)).cloned().collect()
 }
 
 /// An error for each node that still has a `host_key` that its host did not present during the
 /// refresh.
 pub(super) fn refuse_wrong_keys(context: &Context, nodes: &Nodes, diagnostics: &mut Diagnostics) {
-    let wrong_keys = lock_ignoring_poison(&context.wrong_keys);
+    let wrong_keys = context.wrong_keys.lock();
     let error = |node: &NodeConfig| {
         wrong_keys.get(&(node.host.clone(), node.host_key.as_ref()?.parse().ok()?)).cloned()
     };

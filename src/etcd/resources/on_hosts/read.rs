@@ -1,6 +1,5 @@
 //! Refreshes a resource.
 
-use formats::mutex::lock_ignoring_poison;
 use model::{Attr, Diagnostic, Diagnostics, Path, Severity};
 use planner::{
     config::timeouts::Operation,
@@ -86,9 +85,8 @@ pub(super) async fn refresh<K: ResourceType>(
         Observed::during(facts, period_ms).with_last_known_machines(&before),
     );
     K::after_refresh(&context, &current.state, &mut view.observed);
-    view.is_ca_reported = ca
-        .keys()
-        .any(|key| lock_ignoring_poison(&context.dead_hosts).stops_signing(&ca.target(key).host));
+    view.is_ca_reported =
+        ca.keys().any(|key| context.dead_hosts.lock().stops_signing(&ca.target(key).host));
     let mut diagnostics = warn_unobserved(hosts, &view, &failures);
     let found = K::Desired::check(CheckStage::Read, &view);
     let is_refused = found.has_errors();

@@ -1,12 +1,9 @@
 //! Resources whose steps depend only on earlier steps on the same host.
 
-use std::{
-    fmt::{Debug, Display},
-    sync::Mutex,
-};
+use std::fmt::{Debug, Display};
 
-use formats::mutex::lock_ignoring_poison;
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use planner::{lifecycle::on_hosts::OnHosts as _, observation::observed::Observed};
 use runtime::{
     diagnostics::HostError,
@@ -50,7 +47,7 @@ pub(crate) async fn run_steps<K: Steps>(job: Job<'_, K>, limits: Limits) -> RunR
     let last_observed = Mutex::new(job.view.observed.clone());
     let runner = StepRunner::<K> { job, last_observed };
     let result = run(&runner, limits).await;
-    RunResult::of(result, runner.last_observed.into_inner().unwrap_or_default())
+    RunResult::of(result, runner.last_observed.into_inner())
 }
 
 impl<K: Steps> Work for StepRunner<'_, K> {
@@ -78,7 +75,7 @@ impl<K: Steps> Work for StepRunner<'_, K> {
             if !skips_unreachable_hosts && let Some(error) = failure {
                 return Err(error);
             }
-            *lock_ignoring_poison(&self.last_observed) = observed;
+            *self.last_observed.lock() = observed;
             Ok(Next { wave: K::wave(&steps), left: steps, blocked })
         })
     }

@@ -1,7 +1,6 @@
 //! Records a resource's certificates on its remaining hosts during an update (see
 //! [`planner::observation::holdings`]).
 
-use formats::mutex::lock_ignoring_poison;
 use futures::future::join_all;
 use host::{proto::EnsureRequest, rpc};
 use planner::{
@@ -34,7 +33,7 @@ pub(super) async fn record_holdings<D: OnHosts>(hosts: &Hosts, desired: &D, view
     // An older record must not overwrite a newer one.
     let _turn = context.recording.lock().await;
     let mut holdings = view.observed.clone().with_certificates_of(&view.known).holdings;
-    let issued = lock_ignoring_poison(&context.issued).get(desired.id()).cloned();
+    let issued = context.issued.lock().get(desired.id()).cloned();
     holdings.extend(issued.unwrap_or_default());
     if holdings.is_empty() {
         return;

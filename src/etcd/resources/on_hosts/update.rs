@@ -1,9 +1,10 @@
 //! Updates an existing resource.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use futures::future::join;
 use model::{Diagnostic, Diagnostics, Severity};
+use parking_lot::Mutex;
 use planner::{
     config::timeouts::Operation,
     lifecycle::{
@@ -291,7 +292,7 @@ impl<'a, K: ResourceType> UpdateRequest<'a, K> {
         };
         let (run_result, ()) =
             join(run, connect_to_unreachable_hosts(&leaving, &apply.view.known)).await;
-        diagnostics.extend(warnings.into_inner().unwrap_or_default());
+        diagnostics.extend(warnings.into_inner());
         Ok(run_result)
     }
 

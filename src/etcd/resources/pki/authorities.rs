@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use formats::mutex::lock_ignoring_poison;
 use host::proto::{FileQuery, ObserveRequest};
 use planner::{
     etcd_step_ca::{Config, Desired},
@@ -19,14 +18,13 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 /// Remembers what the plan of a CA configures. Core plans its clusters afterwards.
 pub(crate) fn note(context: &Context, ca: &Desired) {
     let certificates = ca.origin.certificates().map(|(_, certificate)| certificate).chain(&ca.root);
-    lock_ignoring_poison(&context.authorities)
-        .insert(ca.issuer().urls, certificates.cloned().collect());
+    context.authorities.lock().insert(ca.issuer().urls, certificates.cloned().collect());
 }
 
 /// The certificates that this run has planned for a CA; `None` if the CA belongs to another
 /// configuration.
 pub(crate) fn planned(context: &Context, issuer: &Issuer) -> Option<Vec<Certificate>> {
-    lock_ignoring_poison(&context.authorities).get(&issuer.urls).cloned()
+    context.authorities.lock().get(&issuer.urls).cloned()
 }
 
 /// The certificates on the CA's first host. If they are unknown, step-ca still enforces the

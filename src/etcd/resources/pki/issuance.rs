@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use formats::mutex::lock_ignoring_poison;
 use host::{
     proto::{
         CaQuery, Consumer, CreateCertificateRequestRequest, FileQuery, InstallCertificateRequest,
@@ -149,7 +148,7 @@ pub(crate) async fn obtain(
     });
     // It is recorded first, because an installation that seems to fail may have succeeded.
     let issued = &hosts.context().issued;
-    lock_ignoring_poison(issued).entry(id.to_owned()).or_default().extend(holding.clone());
+    issued.lock().entry(id.to_owned()).or_default().extend(holding.clone());
     let mut request = SignRequest {
         ca_directory: order.issuer.directory.clone(),
         ca_port: order.issuer.port.into(),

@@ -1,15 +1,15 @@
 //! The metrics of the certificates on this host, which an apply and each renewal keep current, and
 //! the report of the renewal timers.
 
-use std::{collections::BTreeSet, sync::Mutex};
+use std::collections::BTreeSet;
 
 use formats::{
     backup::talos,
     etcd::member::cluster_of,
     metrics::{CERTIFICATES_FILE, Gauges, REPORT_FILE},
-    mutex::lock_ignoring_poison,
 };
 use futures::future::join_all;
+use parking_lot::Mutex;
 
 use super::{check_health, dry_run, due_ms, issuer};
 use crate::{
@@ -37,7 +37,7 @@ fn renewals(root: &Root, owner: &Owner) -> Vec<(String, String)> {
 pub(crate) fn write_certificates(root: &Root) {
     // Concurrent calls must not overwrite a later reading with an earlier one.
     static TURN: Mutex<()> = Mutex::new(());
-    let _turn = lock_ignoring_poison(&TURN);
+    let _turn = TURN.lock();
     let Ok(ledger) = Ledger::current(root) else { return };
     let mut gauges = Gauges::default();
     for (name, owner) in &ledger.owners {

@@ -3,9 +3,9 @@
 //! The ledger grows with the number of resources on a host, and a refresh needs it once for each of
 //! them. Both files are read on every call, so the result is never stale.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use formats::mutex::lock_ignoring_poison;
+use parking_lot::Mutex;
 
 use super::{COPY, FILE, FORMAT, Ledger};
 use crate::files::root::Root;
@@ -21,7 +21,7 @@ pub(super) fn intact(root: &Root) -> Option<Arc<Ledger>> {
         return None;
     }
     // Held while parsing, so that concurrent callers parse only once.
-    let mut last = lock_ignoring_poison(&LAST);
+    let mut last = LAST.lock();
     if let Some((known, ledger)) = last.as_ref()
         && *known == text
     {

@@ -3,9 +3,9 @@
 //! Terraform works on ten resources at once, and they share this helper. A batch always starts
 //! after its callers have joined, so no caller gets a result that is older than its request.
 
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 
-use formats::mutex::lock_ignoring_poison;
+use parking_lot::Mutex;
 
 use crate::{failure::Failed, proto::failure::Kind};
 
@@ -34,7 +34,7 @@ impl<T: Clone> Batch<T> {
     }
 
     fn join(&self, units: &[String]) -> Answer<T> {
-        let mut next = lock_ignoring_poison(&self.next);
+        let mut next = self.next.lock();
         let (all, answer) = next.get_or_insert_default();
         all.extend_from_slice(units);
         Arc::clone(answer)
@@ -47,8 +47,8 @@ impl<T: Clone> Batch<T> {
         work: impl Fn(&[String]) -> Result<T, Failed>,
     ) -> Result<T, Failed> {
         let shared = answer.get_or_init(|| {
-            let _turn = lock_ignoring_poison(&self.running);
-            let (all, _) = lock_ignoring_poison(&self.next).take().unwrap_or_default();
+            let _turn = self.running.lock();
+            let (all, _) = self.next.lock().take().unwrap_or_default();
             work(&all)
         });
         match shared {

@@ -16,7 +16,6 @@ use std::{
 };
 
 use bytes::{Bytes, BytesMut};
-use formats::mutex::lock_ignoring_poison;
 use http_body::{Body, Frame, SizeHint};
 use tokio::io::{AsyncRead, ReadBuf};
 
@@ -32,7 +31,7 @@ const CHUNK_BYTES: usize = 256 * 1024;
 #[derive(Debug, Default)]
 pub(crate) struct Meter {
     pub(crate) sent_bytes: AtomicU64,
-    read_error: std::sync::Mutex<Option<io::Error>>,
+    read_error: parking_lot::Mutex<Option<io::Error>>,
 }
 
 impl Meter {
@@ -42,7 +41,7 @@ impl Meter {
 
     /// Takes the source's read error. The HTTP client reports only that the body failed.
     pub(crate) fn take_read_error(&self) -> Option<io::Error> {
-        lock_ignoring_poison(&self.read_error).take()
+        self.read_error.lock().take()
     }
 }
 
@@ -105,7 +104,7 @@ impl FileBody {
 
     fn fail(&self, error: io::Error) -> io::Error {
         let copy = io::Error::new(error.kind(), error.to_string());
-        *lock_ignoring_poison(&self.meter.read_error) = Some(error);
+        *self.meter.read_error.lock() = Some(error);
         copy
     }
 }

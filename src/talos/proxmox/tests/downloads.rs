@@ -1,10 +1,8 @@
 //! Downloads by a node.
 
-use std::{
-    assert_matches,
-    sync::{Arc, Mutex},
-};
+use std::{assert_matches, sync::Arc};
 
+use parking_lot::Mutex;
 use proxmox::{Client, ContentKind, Download, Error, ErrorKind, Volume, Watch};
 use proxmox_server::{Files, TaskEnd};
 
@@ -40,13 +38,13 @@ async fn downloads_verifies_and_reports_progress() -> Outcome {
     let watch: Watch = {
         let reports = Arc::clone(&reports);
         Arc::new(move |progress| {
-            reports.lock().expect("one watcher").push(progress.done_bytes);
+            reports.lock().push(progress.done_bytes);
         })
     };
     let volume = client(&server).download_url(&request, Some(watch)).await?;
     assert_eq!(volume.volume_id, "local:iso/x.iso");
     assert!(read(&server.path("pve02", "local", "iso", "x.iso")) == bytes);
-    let reports = reports.lock().expect("one watcher");
+    let reports = reports.lock();
     assert!(reports.iter().all(|done| *done <= bytes.len() as u64), "{reports:?}");
     Ok(())
 }

@@ -1,10 +1,8 @@
 //! Uploads.
 
-use std::{
-    assert_matches,
-    sync::{Arc, Mutex},
-};
+use std::{assert_matches, sync::Arc};
 
+use parking_lot::Mutex;
 use proxmox::{ContentKind, ErrorKind, Progress, Source, Watch};
 use proxmox_server::Spec;
 
@@ -149,13 +147,13 @@ async fn reports_progress_up_to_the_full_size() -> Outcome {
     let reports: Arc<Mutex<Vec<Progress>>> = Arc::default();
     let watch: Watch = {
         let reports = Arc::clone(&reports);
-        Arc::new(move |progress| reports.lock().expect("one watcher").push(progress))
+        Arc::new(move |progress| reports.lock().push(progress))
     };
     let bytes = noise(2 << 20);
     client(&server)
         .upload(&upload("pve01", "local", "x.iso"), &source(&bytes), Some(watch))
         .await?;
-    let reports = reports.lock().expect("one watcher");
+    let reports = reports.lock();
     let last = reports.last().expect("something");
     assert_eq!((last.done_bytes, last.total_bytes), (2 << 20, 2 << 20));
     assert_eq!((last.node.as_str(), last.storage.as_str()), ("pve01", "local"));

@@ -1,12 +1,9 @@
 //! Steps for files on Proxmox storages.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
-use formats::mutex::lock_ignoring_poison;
 use model::Diagnostic;
+use parking_lot::Mutex;
 use proxmox::{Distribution, NodeStorage, Transfer, Watch};
 use runtime::progress::Progress;
 use talos_planner::{Bytes, Common, ContentKind, FilePlace, RecordedFile, Source, StepOutcome};
@@ -218,7 +215,7 @@ fn progress_logger() -> Watch {
     let progress_by_target: Mutex<BTreeMap<String, Progress>> = Mutex::default();
     Arc::new(move |actual| {
         let what = format!("uploading to {} on {}", actual.storage, actual.node);
-        let mut progress_by_target = lock_ignoring_poison(&progress_by_target);
+        let mut progress_by_target = progress_by_target.lock();
         progress_by_target
             .entry(what.clone())
             .or_insert_with(|| Progress::bytes(what))

@@ -11,15 +11,15 @@ use std::{
     collections::BTreeSet,
     path::PathBuf,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
 };
 
-use formats::mutex::lock_ignoring_poison;
 use futures::future::BoxFuture;
 use model::{Diagnostic, Diagnostics};
+use parking_lot::{Mutex, MutexGuard};
 use runtime::{
     executor::{Ensure, Next, Retry, Work},
     progress::Progress,
@@ -104,11 +104,11 @@ impl<'a> ArtifactWork<'a> {
     }
 
     fn observed(&self) -> MutexGuard<'_, Observed> {
-        lock_ignoring_poison(&self.observed)
+        self.observed.lock()
     }
 
     fn warn(&self, diagnostic: Diagnostic) {
-        let mut warnings = lock_ignoring_poison(&self.warnings);
+        let mut warnings = self.warnings.lock();
         if !warnings.iter().any(|known| *known == diagnostic) {
             warnings.push(diagnostic);
         }
@@ -130,7 +130,7 @@ impl<'a> ArtifactWork<'a> {
                 entry.clear(&finished);
             }
         }
-        let mut observed = self.observed.into_inner().unwrap_or_else(PoisonError::into_inner);
+        let mut observed = self.observed.into_inner();
         observed.cached_image = None;
         observed.cached_installer = None;
         if is_complete {
@@ -138,7 +138,7 @@ impl<'a> ArtifactWork<'a> {
         }
         observed.recorded.reconcile(self.desired, &observed.clone());
         let warnings = self.warnings.into_inner();
-        (observed, warnings.unwrap_or_else(PoisonError::into_inner))
+        (observed, warnings)
     }
 
     /// The journal entries of the uploads that this run or an earlier one completed.

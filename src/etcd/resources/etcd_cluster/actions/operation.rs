@@ -198,7 +198,7 @@ impl OperationAction {
             .await
             .map_err(|error| error.diagnostic(format!("{what} could not start")))?;
         let job = Job {
-            warnings: &std::sync::Mutex::default(),
+            warnings: &parking_lot::Mutex::default(),
             leaving: None,
             target: &target,
             desired: &target.desired,

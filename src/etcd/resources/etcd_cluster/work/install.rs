@@ -14,7 +14,7 @@ use planner::{
 };
 use runtime::{diagnostics::HostError, executor::Ensure};
 
-use super::{ClusterWork, lock_ignoring_poison};
+use super::ClusterWork;
 use crate::{
     download::Project,
     remote::{binaries, requests::control},
@@ -45,7 +45,7 @@ impl ClusterWork<'_> {
         defers_step_cli: bool,
     ) -> Result<Ensure, HostError> {
         let installed = self.install_release(self.desired, key, defers_step_cli).await?;
-        lock_ignoring_poison(&self.archives).extend([installed.archive]);
+        self.archives.lock().extend([installed.archive]);
         Ok(installed.ensure)
     }
 
@@ -72,9 +72,7 @@ impl ClusterWork<'_> {
         key: &NodeKey,
         defers_step_cli: bool,
     ) -> Result<binaries::Installed, HostError> {
-        let machine = lock_ignoring_poison(&self.last_observed)
-            .host(key)
-            .map(|host| host.architecture.clone());
+        let machine = self.last_observed.lock().host(key).map(|host| host.architecture.clone());
         let machine = machine.unwrap_or_default();
         let installation = binaries::Installation {
             owner: &self.owner(),
@@ -128,7 +126,7 @@ impl ClusterWork<'_> {
         // Do this while the member still runs, so that a failure causes no outage.
         self.ensure(key, vec![cluster::render::user(self.desired)]).await?;
         self.control_member(key, Verb::Stop).await?;
-        let located = lock_ignoring_poison(&self.last_observed).located(self.desired, key);
+        let located = self.last_observed.lock().located(self.desired, key);
         self.ensure(key, cluster::render::ownership_transfer(&located, key)).await?;
         Ok(())
     }

@@ -24,7 +24,7 @@ use runtime::{
     executor::{Ensure, Retry},
 };
 
-use super::{ClusterWork, OBSERVE_TIMEOUT, Waiting, lock_ignoring_poison};
+use super::{ClusterWork, OBSERVE_TIMEOUT, Waiting};
 use crate::{
     etcd_cluster::observe,
     remote::{
@@ -72,11 +72,7 @@ impl ClusterWork<'_> {
     /// Starts a member. A stopped member starts with the content of its files, so its manifest
     /// records that first.
     pub(super) async fn start(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        if cluster::state::downgrade_blocks_start(
-            self.desired,
-            &lock_ignoring_poison(&self.last_observed),
-            key,
-        ) {
+        if cluster::state::downgrade_blocks_start(self.desired, &self.last_observed.lock(), key) {
             self.maintain(&self.healthy_peer(key)?, Work::CancelDowngrade, "").await?;
         }
         let items = cluster::render::to_start(&self.state(), key);
@@ -92,17 +88,16 @@ impl ClusterWork<'_> {
 
     /// Stops a member, unless an earlier attempt of the current full restart has stopped it.
     pub(super) async fn stop_once(&self, key: &NodeKey) -> Result<(), HostError> {
-        if !lock_ignoring_poison(&self.stopped_together).contains(key) {
+        if !self.stopped_together.lock().contains(key) {
             self.stop(key).await?;
-            lock_ignoring_poison(&self.stopped_together).insert(key.clone());
+            self.stopped_together.lock().insert(key.clone());
         }
         Ok(())
     }
 
     pub(super) async fn check_healthy(&self, nodes: &[NodeKey]) -> Result<Ensure, HostError> {
         // Query only the members, with a short timeout: a read would block until there is a leader.
-        let is_late =
-            lock_ignoring_poison(&self.waiting).is_some_and(|waiting| waiting.is_diagnosed);
+        let is_late = self.waiting.lock().is_some_and(|waiting| waiting.is_diagnosed);
         let queries = join_all(nodes.iter().map(|key| async move {
             let query = EtcdQuery {
                 timeout_ms: if is_late { LATE_QUERY_TIMEOUT_MS } else { QUERY_TIMEOUT_MS },
@@ -115,7 +110,7 @@ impl ClusterWork<'_> {
             };
             (key, self.hosts.observe(key, request).await)
         }));
-        let mut observed = lock_ignoring_poison(&self.last_observed).clone();
+        let mut observed = self.last_observed.lock().clone();
         let mut down = Vec::new();
         for (key, response) in queries.await {
             let response = response?;
@@ -127,7 +122,7 @@ impl ClusterWork<'_> {
         }
         for key in down {
             if cluster::apply::awaits_rejoin(&ClusterState::new(self.desired, &observed), key) {
-                *lock_ignoring_poison(&self.waiting) = None;
+                *self.waiting.lock() = None;
                 return Ok(Ensure::NotNeeded);
             }
             // Start it again and wait, to learn why it exits.
@@ -141,9 +136,9 @@ impl ClusterWork<'_> {
         let first = unhealthy.first().map(|key| (*key).clone());
         // Always keep the observation: the meaning of a failure depends on whether there was a
         // quorum.
-        *lock_ignoring_poison(&self.last_observed) = observed;
+        *self.last_observed.lock() = observed;
         let Some(first) = first else {
-            *lock_ignoring_poison(&self.waiting) = None;
+            *self.waiting.lock() = None;
             return Ok(Ensure::NotNeeded);
         };
         Err(self.not_healthy_error(&first, why).await)
@@ -161,10 +156,7 @@ impl ClusterWork<'_> {
             verb: verb.into(),
             no_block: false,
             timeout_ms: START_TIMEOUT_MS,
-            limits_shutdown: cluster::phases::limits_shutdown(
-                &lock_ignoring_poison(&self.last_observed),
-                key,
-            ),
+            limits_shutdown: cluster::phases::limits_shutdown(&self.last_observed.lock(), key),
         };
         requests::control_unit(self.hosts, key, request).await
     }
@@ -180,13 +172,12 @@ impl ClusterWork<'_> {
     /// The error for a started member that is not healthy yet. It is retried until a timeout,
     /// unless the member cannot reach its peers.
     async fn not_healthy_error(&self, key: &NodeKey, condition: String) -> HostError {
-        let Waiting { since, is_diagnosed } =
-            *lock_ignoring_poison(&self.waiting).get_or_insert_with(Waiting::new);
+        let Waiting { since, is_diagnosed } = *self.waiting.lock().get_or_insert_with(Waiting::new);
         let is_over = since.elapsed() >= HEALTH_TIMEOUT;
         if since.elapsed() < DIAGNOSE_AFTER || (is_diagnosed && !is_over) {
             return HostError::NotYet(condition);
         }
-        if let Some(waiting) = &mut *lock_ignoring_poison(&self.waiting) {
+        if let Some(waiting) = &mut *self.waiting.lock() {
             waiting.is_diagnosed = true;
         }
         let observed = self.diagnose().await;
@@ -194,7 +185,7 @@ impl ClusterWork<'_> {
         let unit_fact = observed.host(key).and_then(|host| host.units.get(&unit));
         let setup_error = unit_fact.and_then(|unit| unit.setup_error.observed());
         if let Some(error) = setup_error.filter(|error| !error.is_empty()) {
-            *lock_ignoring_poison(&self.waiting) = None;
+            *self.waiting.lock() = None;
             let host = &self.hosts.target(key).host;
             return HostError::refused(
                 format!("{error}; {condition}"),
@@ -208,20 +199,20 @@ impl ClusterWork<'_> {
         if is_over
             && let Some(refusal) = ClusterState::new(self.desired, &observed).name_refusal(key)
         {
-            *lock_ignoring_poison(&self.waiting) = None;
+            *self.waiting.lock() = None;
             return refusal.into();
         }
         // A member that started listening between two probes looks like a firewall, so probe again.
         if !cluster::state::cut_off(&ClusterState::new(self.desired, &observed), &[key]).is_empty()
             && let Some(error) = self.blocked_port_error(&[key], &condition).await
         {
-            *lock_ignoring_poison(&self.waiting) = None;
+            *self.waiting.lock() = None;
             return error;
         }
         if !is_over {
             return HostError::NotYet(condition);
         }
-        *lock_ignoring_poison(&self.waiting) = None;
+        *self.waiting.lock() = None;
         let reason = unit_fact.and_then(|unit| unit.reason.observed()).map_or("", String::as_str);
         let log_excerpt = match reason {
             "" => String::new(),
@@ -230,7 +221,7 @@ impl ClusterWork<'_> {
         let mut hints = vec![requests::journal(&unit, &self.hosts.target(key).host)];
         hints.extend(cluster::apply::start_hints(
             &self.state(),
-            lock_ignoring_poison(&self.notes).is_bootstrapped(),
+            self.notes.lock().is_bootstrapped(),
         ));
         HostError::refused(
             format!("{condition} {} s after the start{log_excerpt}", HEALTH_TIMEOUT.as_secs()),
@@ -298,20 +289,16 @@ impl ClusterWork<'_> {
     pub(super) async fn restart_all(&self, nodes: &[NodeKey]) -> Result<Ensure, HostError> {
         let stops = join_all(nodes.iter().map(|key| self.stop_once(key))).await;
         let mut stopped = nodes.to_vec();
-        stopped.retain(|key| lock_ignoring_poison(&self.stopped_together).contains(key));
+        stopped.retain(|key| self.stopped_together.lock().contains(key));
         let started = self.start_all(&stopped).await;
         stops.into_iter().collect::<Result<(), _>>().and(started)?;
-        lock_ignoring_poison(&self.stopped_together).clear();
+        self.stopped_together.lock().clear();
         Ok(Ensure::Updated)
     }
 
     /// The node whose member receives membership changes.
     fn healthy_peer(&self, key: &NodeKey) -> Result<NodeKey, HostError> {
-        let via = cluster::state::healthy_peer(
-            self.desired,
-            &lock_ignoring_poison(&self.last_observed),
-            key,
-        );
+        let via = cluster::state::healthy_peer(self.desired, &self.last_observed.lock(), key);
         Ok(via?.clone())
     }
 
@@ -322,8 +309,7 @@ impl ClusterWork<'_> {
     /// Moves the member's directories aside, and returns their new paths.
     pub(super) async fn move_aside(&self, key: &NodeKey) -> Result<Vec<String>, HostError> {
         let mut moved_to = Vec::new();
-        let now_ms =
-            lock_ignoring_poison(&self.last_observed).host(key).map_or(0, |host| host.now_ms);
+        let now_ms = self.last_observed.lock().host(key).map_or(0, |host| host.now_ms);
         // Move the WAL first: without it, the unit does not start.
         for path in self.current_configuration(key).paths(key).directories().into_iter().rev() {
             let request = SetDataAsideRequest {
@@ -348,12 +334,9 @@ impl ClusterWork<'_> {
         member_id: u64,
         peer_url: &str,
     ) -> Result<Ensure, HostError> {
-        let via = cluster::state::healthy_peer_or_self(
-            self.desired,
-            &lock_ignoring_poison(&self.last_observed),
-            key,
-        )?
-        .clone();
+        let via =
+            cluster::state::healthy_peer_or_self(self.desired, &self.last_observed.lock(), key)?
+                .clone();
         let request = MemberRequest {
             etcd: Some(observe::member(self.desired, &via)),
             member_id,
@@ -369,14 +352,14 @@ impl ClusterWork<'_> {
         let notes = cluster::state::manifests_before_step(
             step,
             self.desired,
-            &lock_ignoring_poison(&self.last_observed),
+            &self.last_observed.lock(),
             is_new,
         );
         let writes = notes.into_iter().map(|(key, manifest)| async move {
             let mut request = self.request(Vec::new());
             request.manifest = Some(manifest.to_json());
             requests::ensure(self.hosts, key, request).await?;
-            lock_ignoring_poison(&self.notes).wrote(key, &manifest);
+            self.notes.lock().wrote(key, &manifest);
             Ok(())
         });
         let written = join_all(writes).await;
@@ -394,11 +377,7 @@ impl ClusterWork<'_> {
                 return error;
             }
             HostError::refused(
-                format!(
-                    "{}; {}",
-                    error.line(),
-                    self.desired.status(&lock_ignoring_poison(&self.last_observed))
-                ),
+                format!("{}; {}", error.line(), self.desired.status(&self.last_observed.lock())),
                 "etcd adds a member only if the running members form a quorum of the enlarged \
                      cluster. Recover or replace the other members first.",
             )
@@ -417,16 +396,16 @@ impl ClusterWork<'_> {
         let request = MemberRequest { etcd, member_id, peer_urls: Vec::new() };
         let call = self.hosts.call(&via, "PromoteLearner", rpc!(promote_learner, request));
         let Err(error) = call.await else {
-            *lock_ignoring_poison(&self.waiting) = None;
+            *self.waiting.lock() = None;
             return Ok(Ensure::Updated);
         };
         // Transferring a large database takes longer than the usual wait for a "not yet" response.
         let is_behind = is_running && error.line().contains(LEARNER_NOT_READY);
-        let since = lock_ignoring_poison(&self.waiting).get_or_insert_with(Waiting::new).since;
+        let since = self.waiting.lock().get_or_insert_with(Waiting::new).since;
         if since.elapsed() >= PROMOTION_PROBE_INTERVAL
             || (!is_behind && self.hosts.retry(&error) == Retry::Permanent)
         {
-            *lock_ignoring_poison(&self.waiting) = None;
+            *self.waiting.lock() = None;
             // A follower forwards the request to the leader's peer port.
             let involved = [key, &via];
             if let Some(blocked) = self

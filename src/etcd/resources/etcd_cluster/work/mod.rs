@@ -16,14 +16,11 @@ mod takeover;
 mod token_key;
 mod upgrade;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Mutex,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
-use formats::mutex::lock_ignoring_poison;
 use futures::future::{BoxFuture, OptionFuture, join};
 use host::proto::{EnsureRequest, maintain_request::Work as Maintenance};
+use parking_lot::Mutex;
 use planner::{
     etcd_cluster::{
         ClusterState, Desired, Observed, Plan, Removal, Step,
@@ -95,7 +92,7 @@ struct ClusterWork<'a> {
 impl<'a> ClusterWork<'a> {
     /// The state at the latest observation.
     fn state(&self) -> ClusterState<'a> {
-        ClusterState::new(self.desired, &lock_ignoring_poison(&self.last_observed))
+        ClusterState::new(self.desired, &self.last_observed.lock())
     }
 
     fn new(
@@ -134,9 +131,8 @@ impl<'a> ClusterWork<'a> {
         if !enabled!(target: "forecast", Level::DEBUG) {
             return;
         }
-        let run = lock_ignoring_poison(&self.run);
-        let surprise =
-            lock_ignoring_poison(&self.audit).compare(&run, self.desired, observed, plan);
+        let run = self.run.lock();
+        let surprise = self.audit.lock().compare(&run, self.desired, observed, plan);
         if let Some(Surprise { after, expected, blocked, observed }) = surprise {
             debug!(target: "forecast", ?after, ?expected, ?blocked, ?observed, "unexpected wave");
         }
@@ -144,16 +140,12 @@ impl<'a> ClusterWork<'a> {
 
     /// Whether the cluster may already hold data.
     fn may_hold_data(&self) -> bool {
-        may_hold_data(
-            self.desired,
-            &lock_ignoring_poison(&self.last_observed),
-            &lock_ignoring_poison(&self.notes),
-        )
+        may_hold_data(self.desired, &self.last_observed.lock(), &self.notes.lock())
     }
 
     fn record_observation(&self, observed: Observed) {
-        lock_ignoring_poison(&self.notes).take(&observed);
-        *lock_ignoring_poison(&self.last_observed) = observed;
+        self.notes.lock().take(&observed);
+        *self.last_observed.lock() = observed;
     }
 
     fn owner(&self) -> String {
@@ -175,21 +167,18 @@ impl<'a> ClusterWork<'a> {
         note: Note,
         mut request: EnsureRequest,
     ) -> Result<Ensure, HostError> {
-        let manifest = lock_ignoring_poison(&self.notes).manifest(self.desired, key, note);
+        let manifest = self.notes.lock().manifest(self.desired, key, note);
         request.manifest = Some(manifest.to_json());
         let done = requests::ensure(self.hosts, key, request).await?;
-        lock_ignoring_poison(&self.notes).wrote(key, &manifest);
+        self.notes.lock().wrote(key, &manifest);
         Ok(done)
     }
 
     async fn observe_hosts(&self) -> Result<(Facts, Vec<HostError>), HostError> {
         self.await_cluster_version().await?;
-        let is_creation = lock_ignoring_poison(&self.run).is_creation();
-        let departed = observe::Departed::of(
-            self.desired,
-            &self.job.view.known,
-            &lock_ignoring_poison(&self.last_observed),
-        );
+        let is_creation = self.run.lock().is_creation();
+        let departed =
+            observe::Departed::of(self.desired, &self.job.view.known, &self.last_observed.lock());
         Ok(observe::before_wave(self.hosts, self.desired, OBSERVE_TIMEOUT, is_creation, &departed)
             .await)
     }
@@ -197,7 +186,7 @@ impl<'a> ClusterWork<'a> {
     /// The error for a host that became unreachable during this run, while it is still being waited
     /// for.
     fn became_unreachable(&self, failures: Vec<HostError>) -> Option<HostError> {
-        let last = lock_ignoring_poison(&self.last_observed);
+        let last = self.last_observed.lock();
         failures.into_iter().find(|error| {
             let key = error.key();
             let was_observed = key.is_some_and(|key| last.host(key).is_some());
@@ -217,17 +206,16 @@ impl Work for ClusterWork<'_> {
             ca_firewalls::add(&self.job.target.ca, &mut facts).await;
             let observed = Observed::of(facts).with_certificates_of(&self.certificates);
             let is_observed = observed.hosts.values().any(|fact| fact.known().is_some());
-            if (lock_ignoring_poison(&self.run).needs_every_host(&observed) || !is_observed)
-                && !failures.is_empty()
+            if (self.run.lock().needs_every_host(&observed) || !is_observed) && !failures.is_empty()
             {
                 return Err(failures.swap_remove(0));
             }
             if !is_observed {
                 return Err(HostError::NotYet("no host responds".to_owned()));
             }
-            let plan = lock_ignoring_poison(&self.run).next(self.desired, &observed)?;
+            let plan = self.run.lock().next(self.desired, &observed)?;
             let transient = || {
-                let elapsed = (*lock_ignoring_poison(&self.last_change_at))?.elapsed();
+                let elapsed = (*self.last_change_at.lock())?.elapsed();
                 Some(HostError::NotYet(transient_fault(&plan, &observed, elapsed)?.to_owned()))
             };
             let wave = plan.wave();
@@ -238,7 +226,7 @@ impl Work for ClusterWork<'_> {
                 return Err(error);
             }
             self.log_surprise(&observed, &plan);
-            lock_ignoring_poison(&self.run).follow(self.desired, &observed, &plan);
+            self.run.lock().follow(self.desired, &observed, &plan);
             self.record_observation(observed);
             self.steps.update_restart_total(&plan.steps);
             // The peer URLs are recorded before the wave, because its steps write manifests
@@ -259,9 +247,9 @@ impl Work for ClusterWork<'_> {
             self.steps.start(step);
             let ensure = self.run_step(step).await?;
             self.steps.complete(step, ensure, self.job.locked);
-            lock_ignoring_poison(&self.run).complete(step);
+            self.run.lock().complete(step);
             if ensure != Ensure::NotNeeded {
-                *lock_ignoring_poison(&self.last_change_at) = Some(Instant::now());
+                *self.last_change_at.lock() = Some(Instant::now());
             }
             Ok(ensure)
         })
@@ -272,11 +260,7 @@ impl Work for ClusterWork<'_> {
     }
 
     fn may_overlap(&self, running: &Step, next: &Step) -> bool {
-        lock_ignoring_poison(&self.run).may_overlap(
-            &lock_ignoring_poison(&self.last_observed),
-            running,
-            next,
-        )
+        self.run.lock().may_overlap(&self.last_observed.lock(), running, next)
     }
 
     fn retry(&self, error: &HostError) -> Retry {
@@ -307,7 +291,7 @@ fn require_member_id(member_id: Option<u64>) -> Result<u64, HostError> {
 
 impl ClusterWork<'_> {
     async fn run_step(&self, step: &Step) -> Result<Ensure, HostError> {
-        let defers_step_cli = lock_ignoring_poison(&self.run).defers_step_cli();
+        let defers_step_cli = self.run.lock().defers_step_cli();
         match step {
             Step::PrepareHost { node } => self.prepare(node).await,
             Step::InstallTmpfilesRule { node } => self.install_tmpfiles_rule(node).await,
@@ -319,7 +303,7 @@ impl ClusterWork<'_> {
             },
             Step::IssueCertificate { node, role } => self.issue(node, *role).await,
             Step::WriteFiles { node, requires_restart } => {
-                let phase = lock_ignoring_poison(&self.notes).phase();
+                let phase = self.notes.lock().phase();
                 if *requires_restart {
                     self.write(node, phase, Note::NeedsRestart).await
                 } else {
@@ -365,9 +349,8 @@ impl ClusterWork<'_> {
                 self.write_without_restart(node, InitialState::Existing, Note::Bootstrapped).await
             }
             Step::MoveLeader { node, to } => {
-                let successor = lock_ignoring_poison(&self.last_observed)
-                    .member(to)
-                    .map_or(0, |etcd| etcd.member_id);
+                let successor =
+                    self.last_observed.lock().member(to).map_or(0, |etcd| etcd.member_id);
                 self.move_leader(Route::Own(node.clone()), successor).await
             }
             Step::UpdateMember { node, member_id, peer_url } => {

@@ -11,7 +11,7 @@ use planner::{
 };
 use runtime::{diagnostics::HostError, executor::Ensure};
 
-use super::{ClusterWork, lock_ignoring_poison};
+use super::ClusterWork;
 use crate::remote::requests::control;
 
 impl ClusterWork<'_> {
@@ -26,7 +26,7 @@ impl ClusterWork<'_> {
             control(self.hosts, key, &self.owner(), &unit, Verb::Start, false).await
         });
         join_all(starts).await.into_iter().try_for_each(|result| result.map(drop))?;
-        lock_ignoring_poison(&self.stopped_together).clear();
+        self.stopped_together.lock().clear();
         Ok(Ensure::Updated)
     }
 }

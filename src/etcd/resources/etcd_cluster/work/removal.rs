@@ -14,12 +14,12 @@ use planner::{
 };
 use runtime::{diagnostics::HostError, executor::Ensure};
 
-use super::{ClusterWork, lock_ignoring_poison};
+use super::ClusterWork;
 use crate::{etcd_cluster::observe, remote::requests::ensured};
 
 impl ClusterWork<'_> {
     pub(super) fn route(&self, key: &NodeKey) -> Result<Route, Diagnostic> {
-        Route::of(self.desired, &lock_ignoring_poison(&self.last_observed), key)
+        Route::of(self.desired, &self.last_observed.lock(), key)
     }
 
     /// The node whose host sends a request, and its query.
@@ -38,8 +38,7 @@ impl ClusterWork<'_> {
         member_id: u64,
         plan: impl FnOnce(&Observed) -> Result<Handover, Diagnostic>,
     ) -> Result<Ensure, HostError> {
-        let Handover { leader_routes, successor, route } =
-            plan(&lock_ignoring_poison(&self.last_observed))?;
+        let Handover { leader_routes, successor, route } = plan(&self.last_observed.lock())?;
         for leader in leader_routes {
             if let Err(error) = self.move_leader(leader, successor).await {
                 tracing::warn!(%error, "the departing member did not transfer leadership");

@@ -4,7 +4,7 @@ use model::Path;
 use planner::{etcd_cluster::state::required_revocations, name::NodeKey};
 use runtime::{diagnostics::sentence, executor::Ensure};
 
-use super::{ClusterWork, lock_ignoring_poison};
+use super::ClusterWork;
 use crate::{
     backup::access,
     pki::revocation::{self, Listing, Recipient},
@@ -36,7 +36,7 @@ impl ClusterWork<'_> {
             );
             warnings.warning(Path::NONE, summary, detail);
         }
-        lock_ignoring_poison(self.job.warnings).extend(warnings);
+        self.job.warnings.lock().extend(warnings);
         Ensure::Updated
     }
 }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use formats::mutex::lock_ignoring_poison;
 use futures::future::{join_all, try_join_all};
 use planner::etcd_cluster::{
     Observed,
@@ -181,11 +180,11 @@ impl<'a, 'b> TaskRunner<'a, 'b> {
         };
         let result = on_hosts::run(&work, limits).await;
         self.exists |= work.may_hold_data();
-        self.has_started |= lock_ignoring_poison(&work.notes).has_started_quorum(&target.desired);
-        self.previous = Some(lock_ignoring_poison(&work.run).clone());
+        self.has_started |= work.notes.lock().has_started_quorum(&target.desired);
+        self.previous = Some(work.run.lock().clone());
         let archives = self.archives.entry(target.desired.version.clone()).or_default();
-        archives.append(&mut lock_ignoring_poison(&work.archives));
-        self.observed = work.last_observed.into_inner().unwrap_or_default();
+        archives.append(&mut work.archives.lock());
+        self.observed = work.last_observed.into_inner();
         self.converged.clone_from(&self.observed);
         result
     }

@@ -12,7 +12,7 @@ use planner::{
 };
 use runtime::{diagnostics::HostError, executor::Ensure};
 
-use super::{ClusterWork, lock_ignoring_poison};
+use super::ClusterWork;
 use crate::{
     etcd_cluster::certify::order,
     pki::{
@@ -60,8 +60,8 @@ impl ClusterWork<'_> {
     /// Issues a certificate. If the CA fails and other steps can run without it, the step is
     /// deferred.
     pub(super) async fn issue(&self, key: &NodeKey, role: Role) -> Result<Ensure, HostError> {
-        let last = lock_ignoring_poison(&self.last_observed).clone();
-        if lock_ignoring_poison(&self.run).defers_signing(self.desired, &last) {
+        let last = self.last_observed.lock().clone();
+        if self.run.lock().defers_signing(self.desired, &last) {
             return Ok(Ensure::NotNeeded);
         }
         let sources = last.host(key).map(|host| host.sources.clone());
@@ -84,8 +84,8 @@ impl ClusterWork<'_> {
         };
         let signed = issuance::obtain(self.hosts, &self.job.target.ca, key, order).await;
         if let Err(error @ HostError::Ca { .. }) = &signed {
-            lock_ignoring_poison(&self.run).lose_ca();
-            if lock_ignoring_poison(&self.run).defers_signing(self.desired, &last) {
+            self.run.lock().lose_ca();
+            if self.run.lock().defers_signing(self.desired, &last) {
                 tracing::warn!(
                     node = %key, error = %error.line(), "certificate issuance is waiting for the CA"
                 );
@@ -100,7 +100,7 @@ impl ClusterWork<'_> {
     /// Reads the root certificate from a member, so that the CA is needed only for signing.
     pub(super) async fn find_root(&self) -> Result<String, HostError> {
         let path = self.desired.issuer.root_path();
-        let last = lock_ignoring_poison(&self.last_observed).clone();
+        let last = self.last_observed.lock().clone();
         let has_root = |key: &&NodeKey| {
             let host = last.host(key);
             host.is_some_and(|host| host.files.contains_key(&path))

@@ -1,8 +1,6 @@
 //! The progress of a change, for an action and for `status --watch`.
 
-use std::sync::Mutex;
-
-use formats::mutex::lock_ignoring_poison;
+use parking_lot::Mutex;
 use planner::etcd_cluster::Step;
 use runtime::{diagnostics::sentence, executor::Ensure};
 use tf_plugin::provider::Progress;
@@ -21,7 +19,7 @@ pub(super) struct StepLog<'a> {
 impl StepLog<'_> {
     /// Reports the first attempt of a step.
     pub(super) fn start(&self, step: &Step) {
-        let mut running = lock_ignoring_poison(&self.running);
+        let mut running = self.running.lock();
         if !running.contains(step) {
             running.push(step.clone());
             if let Some(progress) = self.progress {
@@ -31,14 +29,14 @@ impl StepLog<'_> {
     }
 
     pub(super) fn update_restart_total(&self, left: &[Step]) {
-        let (done, total) = &mut *lock_ignoring_poison(&self.restarts);
+        let (done, total) = &mut *self.restarts.lock();
         *total =
             *done + left.iter().filter(|step| matches!(step, Step::RestartMember { .. })).count();
     }
 
     pub(super) fn complete(&self, step: &Step, ensure: Ensure, locked: &Locked<'_>) {
-        lock_ignoring_poison(&self.running).retain(|other| other != step);
-        let (done, total) = &mut *lock_ignoring_poison(&self.restarts);
+        self.running.lock().retain(|other| other != step);
+        let (done, total) = &mut *self.restarts.lock();
         match step.restarted(*done + 1, *total) {
             Some(sentence) => {
                 *done += 1;

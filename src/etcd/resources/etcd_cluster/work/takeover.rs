@@ -22,7 +22,7 @@ use planner::{
 };
 use runtime::{diagnostics::HostError, executor::Ensure};
 
-use super::{ClusterWork, lock_ignoring_poison};
+use super::ClusterWork;
 use crate::{
     etcd_cluster::takeover::{read_roots, try_credentials},
     remote::requests::ensured,
@@ -32,10 +32,10 @@ impl ClusterWork<'_> {
     /// Copies a member's certificates and records how it is run. The member keeps serving, and
     /// anything that would block its migration fails here.
     pub(super) async fn keep_certificates(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        let host = lock_ignoring_poison(&self.last_observed).host(key).cloned().unwrap_or_default();
+        let host = self.last_observed.lock().host(key).cloned().unwrap_or_default();
         let known = Origin::of_copies(&self.state(), key);
         let mut origin = known.map_or_else(|| Origin::find(self.desired, key, &host), Ok)?;
-        let noted = lock_ignoring_poison(&self.last_observed).origin(key).map(|noted| noted.client);
+        let noted = self.last_observed.lock().origin(key).map(|noted| noted.client);
         if origin.is_untouched && noted.as_ref() != Some(&origin.client) {
             origin.client = self.accepted_client(key, &origin, &host).await?;
         }
@@ -64,7 +64,7 @@ impl ClusterWork<'_> {
     /// The certificates that the members present to clients, before and after they converge. An
     /// unreachable host is left out, because a lost bundle must be restored without it.
     async fn server_fingerprints(&self) -> BTreeSet<Pin> {
-        let observed = lock_ignoring_poison(&self.last_observed).clone();
+        let observed = self.last_observed.lock().clone();
         let keys = self.desired.nodes.keys().filter(|key| observed.host(key).is_some());
         let queries = keys.map(|key| {
             let paths = cluster::takeover::server_certificates(
@@ -123,14 +123,13 @@ impl ClusterWork<'_> {
     /// Stops a member under the previous tool's unit and starts it under ours. If interrupted, it
     /// is repeated from the start.
     pub(super) async fn take_over(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        let is_untouched =
-            lock_ignoring_poison(&self.notes).origin(key).is_some_and(|origin| origin.is_untouched);
+        let is_untouched = self.notes.lock().origin(key).is_some_and(|origin| origin.is_untouched);
         if is_untouched {
             // The previous tool may have added a root since the adoption, which a refresh does not
             // detect.
             self.keep_certificates(key).await?;
         }
-        let origin = lock_ignoring_poison(&self.notes).origin(key).cloned();
+        let origin = self.notes.lock().origin(key).cloned();
         let Some(origin) = origin else {
             return Ok(Ensure::NotNeeded);
         };
@@ -181,10 +180,7 @@ impl ClusterWork<'_> {
             copies: copies.collect(),
             replaced: files.into_iter().map(|file| file.path).collect(),
             stops,
-            limits_shutdown: cluster::phases::limits_shutdown(
-                &lock_ignoring_poison(&self.last_observed),
-                key,
-            ),
+            limits_shutdown: cluster::phases::limits_shutdown(&self.last_observed.lock(), key),
         };
         let response = self.hosts.call(key, "TakeOver", rpc!(take_over, request)).await?;
         Ok(ensured(response.outcome()))

@@ -27,14 +27,12 @@
 use std::{
     fmt::Display,
     ops::Deref,
-    sync::{
-        Mutex,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::atomic::{AtomicBool, Ordering},
 };
 
+use parking_lot::Mutex;
+
 use super::renewal::{Renewal, observe_during};
-use formats::mutex::lock_ignoring_poison;
 use futures::future::join_all;
 use host::{
     proto::{LockRequest, UnlockRequest},
@@ -157,7 +155,7 @@ impl<'a, C: Deref<Target = Session> + Send + Sync> Locked<'a, C> {
 
     /// Lets `status --watch` show a sentence.
     pub(crate) fn log(&self, sentence: String) {
-        lock_ignoring_poison(&self.steps).push(sentence);
+        self.steps.lock().push(sentence);
     }
 
     /// Logs a completed step, if it has changed something.
@@ -178,7 +176,7 @@ impl<'a, C: Deref<Target = Session> + Send + Sync> Locked<'a, C> {
             holder: self.hosts.context().operator.clone(),
             wait_ms,
             token: self.token.clone(),
-            steps: std::mem::take(&mut lock_ignoring_poison(&self.steps)),
+            steps: std::mem::take(&mut self.steps.lock()),
         };
         let taken = self.hosts.call(key, "Lock", rpc!(lock, request));
         Ok(taken.await?.was_held)

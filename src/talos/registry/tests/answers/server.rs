@@ -1,12 +1,8 @@
 //! A server that sends scripted responses in order and records the requests.
 
-use std::{
-    collections::VecDeque,
-    fmt::Display,
-    net::SocketAddr,
-    sync::{Arc, Mutex},
-};
+use std::{collections::VecDeque, fmt::Display, net::SocketAddr, sync::Arc};
 
+use parking_lot::Mutex;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
@@ -79,12 +75,12 @@ impl Server {
 
     /// Appends responses to the script.
     pub(crate) fn then(&self, answers: impl IntoIterator<Item = Answer>) {
-        self.answers.lock().expect("no panic").extend(answers);
+        self.answers.lock().extend(answers);
     }
 
     /// The request line and headers of each request so far.
     pub(crate) fn requests(&self) -> Vec<String> {
-        self.requests.lock().expect("no panic").clone()
+        self.requests.lock().clone()
     }
 }
 
@@ -115,8 +111,8 @@ async fn answer(
         }
     }
     let is_head = head.starts_with("HEAD ");
-    requests.lock().expect("no panic").push(head);
-    let next = answers.lock().expect("no panic").pop_front();
+    requests.lock().push(head);
+    let next = answers.lock().pop_front();
     let next = next.unwrap_or_else(|| Answer::status(500));
     if next.is_silent {
         std::future::pending::<()>().await;

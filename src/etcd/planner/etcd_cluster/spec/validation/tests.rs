@@ -1,5 +1,5 @@
 use super::*;
-use crate::etcd_cluster::fixture::{config, desired, key, read, validate};
+use crate::etcd_cluster::fixture::{config, key, read, validate};
 
 /// The diagnostics (severity, attribute path, summary) for three nodes after a configuration
 /// change.
@@ -22,8 +22,7 @@ fn reported(config: &Config) -> Vec<String> {
 #[test]
 fn applies_defaults() {
     assert_eq!(reported(&config(3)), Vec::<String>::new());
-    let desired =
-        crate::etcd_cluster::fixture::read(&Config { version: model::Attr::Null, ..config(3) });
+    let desired = read(&Config { version: model::Attr::Null, ..config(3) });
     assert_eq!(desired.version, version::latest_version());
     assert_eq!((desired.client_port, desired.peer_port), (2379, 2380));
     assert_eq!(desired.metrics_port, None);

@@ -5,7 +5,6 @@ use model::Diagnostic;
 use planner::etcd_cluster::{ClusterState, Observed, apply::nodes_to_back_up};
 use runtime::diagnostics::sentence;
 
-use super::lock_ignoring_poison;
 use crate::{etcd_cluster::EtcdCluster, on_hosts::Job};
 
 /// Runs each schedule that is installed on the members' hosts once. On new hosts there is none, and
@@ -44,5 +43,5 @@ pub(in super::super) async fn back_up(job: &Job<'_, EtcdCluster>, observed: &Obs
     );
     let warning = Diagnostic::warning(format!("The restored cluster {name} has no backup"), detail)
         .with_hint(format!("Correct the cause, and run `terraform-provider-etcd backup {name}`."));
-    lock_ignoring_poison(job.warnings).push(warning);
+    job.warnings.lock().push(warning);
 }

@@ -13,7 +13,7 @@ use planner::{
 };
 use runtime::{diagnostics::HostError, executor::Ensure};
 
-use super::{ClusterWork, lock_ignoring_poison};
+use super::ClusterWork;
 use crate::{
     remote::copies::{
         Buckets, {self},
@@ -29,10 +29,10 @@ impl ClusterWork<'_> {
     ) -> Result<Ensure, HostError> {
         if !nodes.is_empty() {
             let prepared = Box::pin(self.prepare_databases(nodes)).await?;
-            lock_ignoring_poison(&self.restore).prepared = Some(prepared);
+            self.restore.lock().prepared = Some(prepared);
         }
         let desired = self.desired;
-        let observed = lock_ignoring_poison(&self.last_observed).clone();
+        let observed = self.last_observed.lock().clone();
         let mut lines = Vec::new();
         for (key, path) in old_directories(&ClusterState::new(desired, &observed)) {
             let copies = self.job.view.observed.host(&key).and_then(|host| host.copies.as_ref());
@@ -54,7 +54,7 @@ impl ClusterWork<'_> {
             let label = desired.label(&key);
             lines.push(format!("  {label}: {}{}", moved.moved_to, revision.unwrap_or_default()));
         }
-        lock_ignoring_poison(self.job.warnings).push(Diagnostic::warning(
+        self.job.warnings.lock().push(Diagnostic::warning(
             format!("The old data of cluster {} was moved aside", desired.name),
             format!("Delete it when you no longer need it:\n{}", lines.join("\n")),
         ));

@@ -12,7 +12,7 @@ use planner::{
 };
 use runtime::{diagnostics::HostError, executor::Ensure};
 
-use super::{ClusterWork, lock_ignoring_poison};
+use super::ClusterWork;
 use crate::backup::access;
 
 impl ClusterWork<'_> {
@@ -22,7 +22,7 @@ impl ClusterWork<'_> {
         &self,
         key: &NodeKey,
     ) -> Result<Ensure, HostError> {
-        let observed = lock_ignoring_poison(&self.last_observed).clone();
+        let observed = self.last_observed.lock().clone();
         let recorded = observed.manifest(key).and_then(|manifest| manifest.restored);
         // Without its data, the member was interrupted while the built data was being installed.
         let recorded = recorded.filter(|_| !observed.has_data(self.desired, key));

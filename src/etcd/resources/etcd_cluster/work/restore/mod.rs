@@ -46,7 +46,7 @@ use planner::{
 };
 use runtime::{diagnostics::HostError, executor::Ensure};
 
-use super::{ClusterWork, lock_ignoring_poison};
+use super::ClusterWork;
 use crate::remote::requests::control_unit;
 
 /// What the steps of a restore pass to each other.
@@ -76,7 +76,7 @@ impl ClusterWork<'_> {
         nodes: &[NodeKey],
         is_in_place: bool,
     ) -> Result<Ensure, HostError> {
-        let earlier = lock_ignoring_poison(&self.restore).prepared.take();
+        let earlier = self.restore.lock().prepared.take();
         let prepared = match earlier.filter(|prepared| prepared.nodes == nodes) {
             Some(prepared) => prepared,
             None => Box::pin(self.prepare_databases(nodes)).await?,
@@ -85,8 +85,7 @@ impl ClusterWork<'_> {
         if is_in_place {
             tracing::info!("stopping all members to replace their data");
             try_join_all(nodes.iter().map(|key| self.record_restore(key, &mark, false))).await?;
-            let shutdown =
-                cluster::render::shutdown(self.desired, &lock_ignoring_poison(&self.last_observed));
+            let shutdown = cluster::render::shutdown(self.desired, &self.last_observed.lock());
             for (action, nodes) in shutdown {
                 let verb = match action {
                     Shutdown::Disable => Verb::Disable,
@@ -104,7 +103,7 @@ impl ClusterWork<'_> {
             Ok::<_, HostError>(moved_to)
         };
         let moved_to = try_join_all(nodes.iter().map(replace).collect::<Vec<_>>()).await?;
-        lock_ignoring_poison(&self.restore).unverified = nodes.iter().cloned().collect();
+        self.restore.lock().unverified = nodes.iter().cloned().collect();
         let previous = is_in_place.then(|| moved_to.concat());
         self.report(&mark, Some(&prepared), previous.as_deref());
         Ok(Ensure::Updated)
@@ -115,7 +114,7 @@ impl ClusterWork<'_> {
         let source = Box::pin(self.open_source()).await?;
         let max_lease_ttl_s = cluster::render::max_lease_ttl_s(
             self.desired,
-            &lock_ignoring_poison(&self.last_observed),
+            &self.last_observed.lock(),
             source.point_ms(),
         );
         let rules = &Box::pin(self.keep_rules(nodes, &source)).await?;
@@ -152,7 +151,7 @@ impl ClusterWork<'_> {
         let staged = prepared.database.revision;
         let bump = cluster::render::revision_bump(
             self.desired,
-            &lock_ignoring_poison(&self.last_observed),
+            &self.last_observed.lock(),
             revisions.into_iter().fold(prepared.reached_revision, i64::max),
             staged,
         );
@@ -195,7 +194,7 @@ impl ClusterWork<'_> {
         mark: &Restored,
     ) -> Result<Vec<String>, HostError> {
         let part = NodeRestore::of(&self.state(), key, is_in_place);
-        let located = lock_ignoring_poison(&self.last_observed).located(self.desired, key);
+        let located = self.last_observed.lock().located(self.desired, key);
         let mut moved_to = Vec::new();
         match part.previous {
             Previous::Member => {
@@ -232,7 +231,7 @@ impl ClusterWork<'_> {
     }
 
     fn staging(&self, key: &NodeKey) -> Staging {
-        let paths = lock_ignoring_poison(&self.last_observed).located(self.desired, key).paths(key);
+        let paths = self.last_observed.lock().located(self.desired, key).paths(key);
         Staging { owner: self.owner(), id: self.desired.id.clone(), data_path: paths.data }
     }
 
@@ -274,7 +273,7 @@ impl ClusterWork<'_> {
         }
         let summary =
             format!("The data of cluster {} was restored from {}", self.desired.name, mark.backup);
-        lock_ignoring_poison(self.job.warnings).push(Diagnostic::warning(summary, detail));
+        self.job.warnings.lock().push(Diagnostic::warning(summary, detail));
     }
 
     pub(super) async fn control_all(
@@ -288,7 +287,7 @@ impl ClusterWork<'_> {
                 unit: names::unit(&self.desired.name, key),
                 verb: verb.into(),
                 limits_shutdown: cluster::phases::tolerates_short_shutdown(
-                    &lock_ignoring_poison(&self.last_observed),
+                    &self.last_observed.lock(),
                     key,
                 ),
                 ..ControlUnitRequest::default()

@@ -13,7 +13,7 @@ use planner::{
 };
 use runtime::diagnostics::HostError;
 
-use super::{ClusterWork, lock_ignoring_poison, source::Source};
+use super::{ClusterWork, source::Source};
 use crate::etcd_cluster::restored::are_lost_rules_announced;
 
 impl ClusterWork<'_> {
@@ -25,7 +25,7 @@ impl ClusterWork<'_> {
         nodes: &[NodeKey],
         source: &Source,
     ) -> Result<String, HostError> {
-        let observed = lock_ignoring_poison(&self.last_observed).clone();
+        let observed = self.last_observed.lock().clone();
         let is_resumed = backup_in_progress(self.desired, &observed).is_some();
         let mut sources: Vec<(NodeKey, String)> = Vec::new();
         if !is_resumed && self.desired.keeps_rules() {

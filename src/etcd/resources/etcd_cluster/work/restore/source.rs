@@ -10,7 +10,7 @@ use planner::{
 };
 use runtime::diagnostics::HostError;
 
-use super::{ClusterWork, lock_ignoring_poison};
+use super::ClusterWork;
 use crate::restore::{
     Backup, {self},
 };
@@ -50,18 +50,14 @@ impl Source {
 
 impl ClusterWork<'_> {
     pub(super) async fn open_source(&self) -> Result<Source, HostError> {
-        let from = cluster::render::backup_to_restore(
-            self.desired,
-            &lock_ignoring_poison(&self.last_observed),
-        );
+        let from = cluster::render::backup_to_restore(self.desired, &self.last_observed.lock());
         if self.desired.restore.as_ref().and_then(Restore::source_member).is_some() {
             return Ok(Source::Member(from));
         }
         let backup = if let Some(Ok(source)) = DiskSource::parse(&from) {
             self.open_disk(&source).await?
         } else {
-            let lineage =
-                cluster::state::lineage(self.desired, &lock_ignoring_poison(&self.last_observed));
+            let lineage = cluster::state::lineage(self.desired, &self.last_observed.lock());
             let subject = restore::Subject { name: &self.desired.name, lineage };
             let block = self.job.config.restore.or_default();
             let found = restore::find(&block, subject, &from).await;

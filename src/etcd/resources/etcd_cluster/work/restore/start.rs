@@ -16,7 +16,7 @@ use runtime::{
 };
 use tokio::time::{sleep, timeout};
 
-use super::{super::start_order::HASH_TIMEOUT, ClusterWork, lock_ignoring_poison};
+use super::{super::start_order::HASH_TIMEOUT, ClusterWork};
 use crate::etcd_cluster::observe;
 
 /// Interval between health checks.
@@ -28,7 +28,7 @@ const HASH_ATTEMPTS: usize = 10;
 impl ClusterWork<'_> {
     /// Whether this apply has restored all of these members, and there are several.
     pub(in super::super) fn are_just_restored(&self, nodes: &[NodeKey]) -> bool {
-        let progress = lock_ignoring_poison(&self.restore);
+        let progress = self.restore.lock();
         nodes.len() > 1 && progress.unverified.iter().eq(nodes)
     }
 
@@ -50,7 +50,7 @@ impl ClusterWork<'_> {
     }
 
     async fn write_configuration(&self, key: &NodeKey, skips_check: bool) -> Result<(), HostError> {
-        let phase = lock_ignoring_poison(&self.notes).phase();
+        let phase = self.notes.lock().phase();
         let items = cluster::render::first_start_configuration(
             &self.current_configuration(key),
             key,
@@ -77,7 +77,7 @@ impl ClusterWork<'_> {
     ) -> Result<(), HostError> {
         self.await_healthy(nodes).await?;
         let hashes = self.comparable_hashes(nodes).await?;
-        lock_ignoring_poison(&self.restore).unverified.clear();
+        self.restore.lock().unverified.clear();
         let diverged = cluster::apply::diverged_members(&hashes);
         if diverged.is_empty() {
             return Ok(());
