@@ -61,17 +61,6 @@ fn level(text: &str) -> LevelFilter {
     }
 }
 
-/// An error with all its causes.
-pub(crate) fn chain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        text = format!("{text}: {cause}");
-        source = cause.source();
-    }
-    text
-}
-
 /// Sanitises a string, because Core prints log fields unescaped.
 fn text(value: &str) -> Json {
     Json::String(printable(value))
@@ -98,7 +87,7 @@ impl Visit for Fields {
         self.0.insert(field.name().to_owned(), value.into());
     }
     fn record_error(&mut self, field: &Field, value: &(dyn std::error::Error + 'static)) {
-        self.0.insert(field.name().to_owned(), text(&chain(value)));
+        self.0.insert(field.name().to_owned(), text(&formats::error::chain(value)));
     }
     fn record_bool(&mut self, field: &Field, value: bool) {
         self.0.insert(field.name().to_owned(), value.into());
@@ -245,6 +234,9 @@ mod tests {
     fn an_error_includes_its_causes() {
         let source = io::Error::other("cause");
         let error = crate::tls::Error::ClientCertificate(rustls::pki_types::pem::Error::Io(source));
-        assert_eq!(chain(&error), "PLUGIN_CLIENT_CERT is not a certificate: I/O error: cause");
+        assert_eq!(
+            formats::error::chain(&error),
+            "PLUGIN_CLIENT_CERT is not a certificate: I/O error: cause"
+        );
     }
 }

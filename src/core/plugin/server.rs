@@ -85,7 +85,7 @@ pub fn serve(provider: impl Provider, address: &str) -> ExitCode {
 
 fn fail(error: &dyn std::error::Error) -> ExitCode {
     // A failed write to standard error cannot be reported anywhere.
-    let _ = writeln!(io::stderr(), "{}", log::chain(error));
+    let _ = writeln!(io::stderr(), "{}", formats::error::chain(error));
     ExitCode::FAILURE
 }
 
