@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use formats::etcd::member::HOME;
+use formats::etcd::member::{CONVENTIONAL_HOME, HOME};
 
 use super::{ledger::Ledger, lock};
 use crate::{
@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// Where a recovery puts the copies that do not fit on the file system of the data.
-pub(crate) const OTHER_PLACES: [&str; 2] = [HOME, "/var/lib"];
+pub(crate) const OTHER_PLACES: [&str; 3] = [HOME, "/var/lib", CONVENTIONAL_HOME];
 
 /// Records a copy, if the host has the resource `owner`.
 pub(crate) fn record(root: &Root, owner: &str, path: &str, operator: &str) -> Result<(), Failed> {

@@ -103,7 +103,7 @@ impl Config {
             peer_port: 2380,
             snapshot_count: 10_000,
             user: None,
-            disks: Disks { data: "/var/lib/etcd".to_owned(), wal: None },
+            disks: Disks { data: "/var/lib/etcd-members".to_owned(), wal: None },
             restore: setup.from_backup.then(|| Restore { from: backup(100), trigger: None }),
             takeover: if setup.unmanaged { Takeover::Adopt } else { Takeover::Off },
             retire: Vec::new(),

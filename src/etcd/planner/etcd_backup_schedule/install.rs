@@ -260,7 +260,7 @@ pub(super) fn layout(desired: &Desired, key: &NodeKey) -> Layout<Part> {
     layout.observe(super::placement::evidence(desired, key));
     let secrets = Entry::at(secrets_file(name)).rule(Rule::Intact).mode(0o400).or_stricter(0);
     layout.add(Part::Secrets, [secrets]);
-    layout.add(Part::Support, [read_by_root(schedule_metrics(desired))]);
+    layout.add(Part::Support, [read_by_root(schedule_metrics(desired)).rule(Rule::Intact)]);
     layout.read(desired.deltas.map(|_| progress_file(name)));
 
     if let Some(path) = &desired.directory {

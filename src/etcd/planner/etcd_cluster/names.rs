@@ -46,9 +46,13 @@ pub(crate) fn proxy_unit(cluster: &Name, key: &NodeKey) -> String {
     format!("peer-proxy-{}", unit(cluster, key))
 }
 
-/// The path of the users and roles that a restore keeps.
-pub(crate) fn restored_rules(home: &str, cluster: &Name, key: &NodeKey) -> String {
-    format!("{home}/restore-{}.rules", member(cluster, key))
+/// The path of the users and roles that a restore keeps, and then the one that 0.8.0 used for every
+/// `data_dir`, if it differs.
+pub(crate) fn restored_rules(home: &str, cluster: &Name, key: &NodeKey) -> Vec<String> {
+    let path = |home| format!("{home}/restore-{}.rules", member(cluster, key));
+    let mut paths = vec![path(home), path(CONVENTIONAL_HOME)];
+    paths.dedup();
+    paths
 }
 
 /// The marker that lets the unit start without data while the member joins an existing cluster.

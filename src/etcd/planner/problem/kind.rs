@@ -210,7 +210,7 @@ kinds! {
         NEEDS_CONFIGURATION;
     UpgradeDeferred(Warning, Problems):
         "The default etcd version has known vulnerabilities, and its upgrade waits",
-        "See \"Restarts\" in the guide \"Upgrade the provider\". A mirror needs the new archive first.",
+        "See \"Restarts\" in the guide \"Upgrade the provider\".",
         NEEDS_CONFIGURATION;
     DataAtRisk(Warning, Problems):
         "Debian's package or kubeadm can delete the members' data",

@@ -36,9 +36,12 @@ async fn reports_the_actual_fingerprint_and_does_not_retry() {
     let client = trusting(&server, Trust::Fingerprints(vec![fingerprint(&server, "pve02")]));
     let error = client.storage_status("pve01", "local").await.expect_err("it is another");
     let presented = fingerprint(&server, "pve01");
-    assert_matches!(error.kind(), ErrorKind::Fingerprint { presented: found } if *found == presented,
+    assert_matches!(
+        error.kind(),
+        ErrorKind::Fingerprint { presented: found } if *found == presented,
         "{}",
-        describe(&error));
+        describe(&error)
+    );
     assert!(describe(&error).contains(server.fingerprint("pve01")));
     assert!(!error.is_transient());
     assert_eq!(server.calls(), []);

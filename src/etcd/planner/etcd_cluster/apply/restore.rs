@@ -71,15 +71,19 @@ pub fn directories_with_rules(state: &ClusterState<'_>) -> Vec<(NodeKey, String)
     found
 }
 
-/// The file in which an unfinished restore keeps its users and roles on a host. An interruption can
-/// leave it beside a completed restore, where it would return access that has since been withdrawn.
-pub fn kept_rules_in_use(desired: &Desired, observed: &Observed, key: &NodeKey) -> Option<String> {
+/// The files in which an unfinished restore may keep its users and roles on a host. An
+/// interruption can leave one beside a completed restore, where it would return access that has
+/// since been withdrawn.
+pub fn kept_rules_in_use(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<String> {
     let is_complete = observed.manifest(key).is_some_and(|manifest| {
         manifest.bootstrapped && manifest.restored.is_none_or(|mark| mark.is_done)
     });
     let is_resumed = backup_in_progress(desired, observed).is_some();
-    (is_resumed || !is_complete)
-        .then(|| names::restored_rules(desired.disks.home(), &desired.name, key))
+    if is_resumed || !is_complete {
+        names::restored_rules(desired.disks.home(), &desired.name, key)
+    } else {
+        Vec::new()
+    }
 }
 
 /// The nodes whose schedules back up the cluster at the end of an apply that has restored it. The

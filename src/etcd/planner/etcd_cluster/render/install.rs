@@ -150,7 +150,7 @@ pub fn ownership_transfer(desired: &Desired, key: &NodeKey) -> Vec<Item> {
     items.chain(token_key).chain(written(desired, key, InitialState::Existing)).collect()
 }
 
-/// The directory into which a member's data is renamed.
+/// The directory for a cluster's snapshots, into which a member's data is renamed.
 pub fn home(desired: &Desired) -> Item {
     Item::SharedDirectory { path: desired.disks.home().to_owned(), mode: names::HOME_MODE }
 }

@@ -220,7 +220,10 @@ fn tmpfiles_rule(desired: &Desired) -> RenderedFile {
     let content = format!(
         "# Written by terraform-provider-etcd. Overrides rules that would lock members out of \
          their data at boot.\nd {} - - - -\n",
-        desired.disks.home()
+        match desired.disks.attribute_in_conventional_home() {
+            Some(_) => names::CONVENTIONAL_HOME,
+            None => names::HOME,
+        }
     );
     RenderedFile::public(names::tmpfiles_rule(&desired.name), content)
 }

@@ -72,14 +72,14 @@ pub fn first_start_configuration(
 }
 
 /// The file with the users and roles that a restore keeps, or its removal.
-pub fn kept_rules(desired: &Desired, key: &NodeKey, rules: Option<String>) -> Item {
-    let path = names::restored_rules(desired.disks.home(), &desired.name, key);
-    match rules {
+pub fn kept_rules(desired: &Desired, key: &NodeKey, mut rules: Option<String>) -> Vec<Item> {
+    let item = |path| match rules.take() {
         Some(rules) => {
             Item::File(RenderedFile { mode: 0o600, ..RenderedFile::public(path, rules) })
         }
         None => Item::Absent(path),
-    }
+    };
+    names::restored_rules(desired.disks.home(), &desired.name, key).into_iter().map(item).collect()
 }
 
 /// The backup to restore. A resumed restore must use the one that it began with, so that all

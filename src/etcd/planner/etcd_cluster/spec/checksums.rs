@@ -13,11 +13,15 @@ use crate::release::{
 };
 
 impl Config {
-    /// Validates `release_sha256`, if the version is known.
+    /// Validates `release_sha256`. Its values are compared once the version is known, which a
+    /// configuration without one leaves to the plan.
     pub fn check_pins(&self, archives: &Archives) -> Diagnostics {
         let mut diagnostics = Diagnostics::new();
+        let pins = self.release_sha256.to_map();
         if let Some(version) = self.known_version() {
-            check_pins(&self.release_sha256.to_map(), &version, archives, &mut diagnostics);
+            check_pins(&pins, &version, archives, &mut diagnostics);
+        } else if self.version.is_null() {
+            check_pins(&pins, &latest_version(), &Archives::default(), &mut diagnostics);
         }
         diagnostics
     }
@@ -33,9 +37,6 @@ impl Config {
     }
 
     fn known_version(&self) -> Option<Version> {
-        if self.version.is_null() {
-            return Some(latest_version());
-        }
         Version::parse(self.version.known()?).ok()
     }
 }
@@ -112,6 +113,13 @@ fn corrected(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_pin_without_a_version_may_be_that_of_the_stored_one() {
+        let pins = [("amd64", "0".repeat(64))].into_iter().collect();
+        let config = Config { release_sha256: pins, ..Config::default() };
+        assert_eq!(config.check_pins(&Archives::trusting("").expect("valid")).0, []);
+    }
 
     #[test]
     fn refuses_invalid_or_ineffective_pins() {

@@ -36,8 +36,8 @@ pub struct Config {
     /// The etcd version, such as `3.7.5`. Changing it performs a rolling upgrade or downgrade in
     /// one apply, through every minor version in between. Default: the latest release that the
     /// provider knows, or for a restore, a join or a takeover, the latest patch release of the
-    /// data's minor version. A default is kept until it has a known vulnerability, and is then
-    /// replaced by the latest patch release of its minor version.
+    /// data's minor version. A join over TLS has no default. A default is kept until it has a known
+    /// vulnerability, and is then replaced by the latest patch release of its minor version.
     #[tf(optional, computed)]
     pub version: Attr<String>,
     #[tf(may_be_unknown, description = issuer_description())]

@@ -159,7 +159,9 @@ impl Spec {
     /// The etcd that a creation installs, for its plan.
     pub(crate) fn describe_release(&self) -> String {
         if self.is_version_open {
-            "the latest patch release of the etcd version that wrote the data".to_owned()
+            "the latest patch release of the etcd that wrote the data (if unrecorded, the latest \
+             etcd)"
+                .to_owned()
         } else {
             format!("etcd {}", self.version)
         }

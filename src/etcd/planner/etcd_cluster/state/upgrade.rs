@@ -46,6 +46,8 @@ pub(crate) fn deferral(state: &ClusterState<'_>) -> Option<&'static str> {
 pub struct Upgrade {
     version: Option<Version>,
     moves_data: bool,
+    /// A written `data_dir` would be reached in the same restart.
+    can_rename: bool,
 }
 
 impl Upgrade {
@@ -54,16 +56,16 @@ impl Upgrade {
         // A written checksum selects a release, as a written version does.
         let has_version = !config.version.is_null() || !config.release_sha256.is_null();
         let version = security_update(&state.desired.version).filter(|_| !has_version);
-        let moves_data = config.data_dir.is_null() && hazard(state).is_some() && can_rename(state);
-        let has_started = state.nodes().any(|key| {
-            (version.is_some() && state.version(key) == version)
-                || (moves_data && state.is_on_other_disks(key))
-        });
+        let may_move = config.data_dir.is_null() && state.desired.disks.data == CONVENTIONAL_HOME;
+        let has_moved = may_move && state.nodes().any(|key| is_in_home(state, key));
+        let moves_data = has_moved || (may_move && hazard(state).is_some() && can_rename(state));
+        let has_started = has_moved
+            || (version.is_some() && state.nodes().any(|key| state.version(key) == version));
         let is_available = |version| is_available(state, version) == Some(true);
         let is_safe = deferral(state).is_none() && version.iter().all(is_available);
         // An interrupted upgrade is finished, because its revert would restart members too.
         if !has_other_members(state) && (is_safe || has_started) {
-            Self { version, moves_data }
+            Self { can_rename: version.is_some() && can_rename(state), version, moves_data }
         } else {
             Self::default()
         }
@@ -80,7 +82,7 @@ impl Upgrade {
         // The plan that Core repeats with all values may replace only unknown ones.
         let desired = desired.filter(|_| !planned.unknown().contains(&Common::NODES));
         let has_other_nodes = prior.common.nodes != planned.common.nodes;
-        if desired.is_some_and(|desired| has_other_nodes || is_exclusive(before, desired)) {
+        if desired.is_some_and(|desired| has_other_nodes || self.is_excluded_by(before, desired)) {
             return;
         }
         let value = |text: String| if desired.is_some() { text.into() } else { Attr::unknown() };
@@ -91,19 +93,21 @@ impl Upgrade {
             planned.data_dir = value(HOME.to_owned());
         }
     }
-}
 
-/// Whether a change cannot be combined with a new version or directory.
-fn is_exclusive(before: &Desired, desired: &Desired) -> bool {
-    let change = Change::between(before, desired);
-    change.former_issuer.is_some()
-        || change.former_version.is_some()
-        || !change.former_places.is_empty()
-        || (desired.restore.is_some() && !change.is_restore_applied)
-        || before.trust != desired.trust
-        || before.migration != desired.migration
-        || before.disks != desired.disks
-        || before.is_password_only != desired.is_password_only
+    /// Whether a change cannot be combined with a new version or directory.
+    fn is_excluded_by(&self, before: &Desired, desired: &Desired) -> bool {
+        let is_rename =
+            self.can_rename && before.disks.in_other_home().as_ref() == Some(&desired.disks);
+        let change = Change::between(before, desired);
+        change.former_issuer.is_some()
+            || change.former_version.is_some()
+            || !change.former_places.is_empty()
+            || (desired.restore.is_some() && !change.is_restore_applied)
+            || before.trust != desired.trust
+            || before.migration != desired.migration
+            || (before.disks != desired.disks && !is_rename)
+            || before.is_password_only != desired.is_password_only
+    }
 }
 
 /// Whether another tool still runs members of the cluster.
@@ -118,6 +122,10 @@ fn has_other_members(state: &ClusterState<'_>) -> bool {
 fn is_available(state: &ClusterState<'_>, version: &Version) -> Option<bool> {
     let hosts = state.nodes().map(|key| state.host(key)?.is_available(Project::Etcd, version));
     hosts.collect::<Option<Vec<bool>>>().map(|all| !all.contains(&false))
+}
+
+fn is_in_home(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+    state.located(key).disks.data == HOME
 }
 
 /// Whether every member's data is in the default `data_dir`, or can be renamed into it.

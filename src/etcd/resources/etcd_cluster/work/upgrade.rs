@@ -89,6 +89,8 @@ impl ClusterWork<'_> {
         let checks = cluster::phases::v2_checks(&self.state());
         try_join_all(checks.into_iter().map(|(key, binary)| self.check_no_v2_data(key, binary)))
             .await?;
+        // The data may still be in another directory.
+        self.ensure(key, vec![cluster::render::home(desired)]).await?;
         let members = desired.nodes.iter().map(|(other, node)| {
             let query = observe::remote_member(desired, key, desired.client_url(node));
             (other.to_string(), query)

@@ -23,6 +23,19 @@ pub(crate) fn check_creation(_: &View, state: &ClusterState<'_>, diagnostics: &m
     if !desired.migration.joins() {
         return;
     }
+    if desired.is_version_open && !desired.migration.is_plaintext() {
+        diagnostics
+            .error(
+                Config::VERSION,
+                "A join over TLS needs version",
+                "The new members must run the minor version of the old ones, which answer only \
+                 once the new hosts have certificates. Nothing was changed.",
+            )
+            .hint(
+                "Set version to the latest patch release of the minor version that `etcdctl \
+                 endpoint status` shows, or of 3.5 if that is 3.4.",
+            );
+    }
     if desired.migration.are_clients_moved {
         diagnostics
             .error(

@@ -10,7 +10,8 @@ use crate::{
     release::version,
 };
 
-/// `None` if no source of the data has reported its version.
+/// `None` if the source of the data was not observed. A snapshot or a disk without a manifest gets
+/// the latest release, which reads the data of all others.
 pub fn version_of_data(view: &View<Desired>) -> Option<Version> {
     let View { desired, observed, answers, .. } = view;
     let reported: Vec<&str> = if desired.migration.joins() {
@@ -22,7 +23,9 @@ pub fn version_of_data(view: &View<Desired>) -> Option<Version> {
         let manifest = answers.backup.iter().flat_map(|(_, manifest)| manifest);
         manifest.map(|manifest| manifest.etcd_version.as_str()).collect()
     };
-    let newest = reported.into_iter().filter_map(version::plain).max()?;
+    let Some(newest) = reported.into_iter().filter_map(version::plain).max() else {
+        return answers.backup.is_some().then(version::latest_version);
+    };
     // The oldest supported line also reads the data of the one before it.
     let oldest = version::LINES[0].newest_version();
     version::newest_patch(&newest.max(oldest))

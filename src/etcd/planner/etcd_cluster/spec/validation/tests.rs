@@ -98,10 +98,10 @@ fn validates_the_version() {
     for unknown in ["3.4.45", "3.8.0", "4.5.35", "2.3.8"] {
         assert_eq!(version(unknown), ["error version: Unsupported version"]);
     }
-    for old in ["3.5.32", "3.6.13", "3.7.0"] {
+    for old in ["3.5.36", "3.6.17", "3.7.4"] {
         assert_eq!(version(old), ["warning version: Version has known vulnerabilities"]);
     }
-    for new in ["3.5.36", "3.6.17", "3.7.4"] {
+    for new in ["3.5.38", "3.6.19", "3.7.6"] {
         assert_eq!(version(new), ["warning version: Version is newer than this provider"]);
     }
 }

@@ -108,6 +108,8 @@ fn written_values_stay() {
     assert_eq!(old.plan(|config| config.version = "3.5.35".into()).version, old.prior.version);
     let pins = || [("amd64", "0".repeat(64))].into_iter().collect();
     assert_eq!(old.plan(|config| config.release_sha256 = pins()).version, old.prior.version);
+    let renamed = old.plan(|config| config.data_dir = HOME.into());
+    assert_eq!(renamed.version.as_deref(), Some("3.5.37"), "one restart serves both");
     let planned = old.plan(|config| config.data_dir = CONVENTIONAL_HOME.into());
     assert_eq!(planned.data_dir.as_deref(), Some(CONVENTIONAL_HOME));
 }
@@ -154,17 +156,19 @@ fn an_interrupted_rename_is_found_and_finished() {
     assert_eq!(desired.disks.data, HOME);
     let steps = planned(&desired, &old.facts);
     assert!(steps.contains("start node 2") && !steps.contains("remove"), "{steps}");
+    let old = old.with(|facts| lose(facts, "3"));
+    assert_eq!(old.plan(|_| {}).data_dir.as_deref(), Some(HOME), "node 2 does not move back");
 }
 
 #[test]
 fn what_waits_is_a_problem_with_the_line_to_write() {
     expect![[r#"
-        etcd 3.5.35 has known vulnerabilities, and the restart with 3.5.37 is pending, because it would interrupt the cluster
-        `kubeadm reset` on 10.0.1.11 would delete /var/lib/etcd, with the members' data"#]].assert_eq(&Installation::new(1).with_kubeadm().problems());
+        etcd 3.5.35 has known vulnerabilities, and its upgrade waits because it would interrupt the cluster: set version = "3.5.37" and apply
+        `kubeadm reset` on 10.0.1.11 would delete /var/lib/etcd with the members' data: set data_dir = "/var/lib/etcd-members" and apply"#]].assert_eq(&Installation::new(1).with_kubeadm().problems());
     let air_gapped = Installation::new(3).with_kubeadm().with(mount_disk).with(|facts| {
         host_mut(facts, "1").archives.insert("/opt/etcd/3.5.37".to_owned(), false);
     });
     expect![[r#"
-        etcd 3.5.35 has known vulnerabilities, and the restart with 3.5.37 is pending, because its archive is not available
-        `kubeadm reset` on 10.0.1.11 would delete /var/lib/etcd, with the members' data"#]].assert_eq(&air_gapped.problems());
+        etcd 3.5.35 has known vulnerabilities, and its upgrade waits because its archive is not available: set version = "3.5.37" and apply
+        `kubeadm reset` on 10.0.1.11 would delete /var/lib/etcd with the members' data: remove that program, or set data_dir to another disk"#]].assert_eq(&air_gapped.problems());
 }

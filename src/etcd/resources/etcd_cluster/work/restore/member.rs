@@ -36,7 +36,7 @@ impl ClusterWork<'_> {
         self.record_restore(key, &mark, false).await?;
         self.control_all(&[key], Verb::Stop).await?;
         let moved_to = self.replace_data(key, true, &mark).await?;
-        self.ensure(key, vec![cluster::render::kept_rules(self.desired, key, None)]).await?;
+        self.ensure(key, cluster::render::kept_rules(self.desired, key, None)).await?;
         self.report(&mark, prepared.as_ref(), Some(&moved_to));
         self.restart(key, false, false).await?;
         self.await_healthy(std::slice::from_ref(key)).await?;

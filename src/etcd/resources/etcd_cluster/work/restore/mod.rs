@@ -99,7 +99,7 @@ impl ClusterWork<'_> {
             if is_in_place {
                 self.record_restore(key, &mark, true).await?;
             }
-            self.ensure(key, vec![cluster::render::kept_rules(self.desired, key, None)]).await?;
+            self.ensure(key, cluster::render::kept_rules(self.desired, key, None)).await?;
             Ok::<_, HostError>(moved_to)
         };
         let moved_to = try_join_all(nodes.iter().map(replace).collect::<Vec<_>>()).await?;

@@ -37,14 +37,17 @@ impl ClusterWork<'_> {
                 sources.push((key.clone(), String::new()));
             }
         }
-        let reads = sources.iter().map(|(key, data_path)| {
-            let request = ReadRulesRequest {
-                data_path: data_path.clone(),
-                saved_path: kept_rules_in_use(self.desired, &observed, key).unwrap_or_default(),
-            };
-            self.hosts.call(key, "ReadRules", rpc!(read_rules, request))
-        });
-        let responses = try_join_all(reads.collect::<Vec<_>>()).await?;
+        let mut reads = Vec::new();
+        for (key, data_path) in &sources {
+            let mut saved = kept_rules_in_use(self.desired, &observed, key).into_iter();
+            let first = (data_path.clone(), saved.next().unwrap_or_default());
+            let others = saved.map(|path| (String::new(), path));
+            for (data_path, saved_path) in std::iter::once(first).chain(others) {
+                let request = ReadRulesRequest { data_path, saved_path };
+                reads.push(self.hosts.call(key, "ReadRules", rpc!(read_rules, request)));
+            }
+        }
+        let responses = try_join_all(reads).await?;
         let found =
             responses.iter().flat_map(|read| &read.rules).filter_map(|text| Rules::parse(text));
         let is_announced = are_lost_rules_announced(self.hosts.context(), &self.desired.name);
@@ -54,9 +57,7 @@ impl ClusterWork<'_> {
         let rules = restored_rules(self.desired, is_resumed, found, saved, fault)?
             .map(|rules| rules.to_json());
         try_join_all(
-            nodes
-                .iter()
-                .map(|key| self.ensure(key, vec![kept_rules(self.desired, key, rules.clone())])),
+            nodes.iter().map(|key| self.ensure(key, kept_rules(self.desired, key, rules.clone()))),
         )
         .await?;
         Ok(rules.unwrap_or_default())
