@@ -91,6 +91,7 @@ mod tests {
         assert_eq!(architectures("").expect("the default"), [Architecture::NATIVE]);
         assert_eq!(architectures("arm64").expect("one"), [Architecture::Arm64]);
         assert_eq!(architectures("arm64, amd64,arm64").expect("both"), Architecture::ALL);
-        assert_matches!(architectures("amd64,x86"), Err(Error::Architecture(name)) if name == "x86");
+        let unknown = architectures("amd64,x86");
+        assert_matches!(unknown, Err(Error::Architecture(name)) if name == "x86");
     }
 }

@@ -179,7 +179,7 @@ async fn mirror_writes_a_directory_that_works_as_a_download_mirror() -> Outcome 
             .await?;
         let printed = String::from_utf8_lossy(&output.stdout);
         assert!(output.status.success(), "{output:?}");
-        for file in ["etcd-v3.5.", "step-ca_linux_", "step_linux_"] {
+        for file in ["etcd-v3.7.", "step-ca_linux_", "step_linux_"] {
             assert!(printed.contains(file), "{printed}");
         }
         source = home.path().join(name);

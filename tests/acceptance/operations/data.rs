@@ -123,7 +123,8 @@ mod soak {
         })?;
         let is_there = "ls /srv/etcd/etcd-demo-$0/member/snap/db \
                         /srv/etcd-wal/etcd-demo-$0.wal/wal/*.wal; test ! -e \
-                        /srv/etcd/etcd-demo-$0/member/wal; test ! -e /var/lib/etcd-members/etcd-demo-$0";
+                        /srv/etcd/etcd-demo-$0/member/wal; \
+                        test ! -e /var/lib/etcd-members/etcd-demo-$0";
         everywhere(is_there)?;
         everywhere("ls /var/lib/etcd-members/deleted/etcd-demo-$0-*/member/snap/db")?;
         site.expect_no_change()?;

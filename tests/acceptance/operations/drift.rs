@@ -104,15 +104,17 @@ const CASES: [Case; 22] = [
     },
     // As after a restore by root.
     Case {
-        script: "systemctl stop etcd-demo-2 && chown -R root:root /var/lib/etcd-members/etcd-demo-2",
+        script: "systemctl stop etcd-demo-2 && \
+                 chown -R root:root /var/lib/etcd-members/etcd-demo-2",
         messages: &[
-            "/var/lib/etcd-members/etcd-demo-2 has mode 0700 and owner root, expected 0700 and etcd",
+            "/var/lib/etcd-members/etcd-demo-2 has mode 0700 and owner root, \
+             expected 0700 and etcd",
             "start node 2",
         ],
     },
     Case {
-        script: "chown root:root /var/lib/etcd-members/etcd-demo-2/member/wal && systemctl kill -s KILL \
-                 etcd-demo-2",
+        script: "chown root:root /var/lib/etcd-members/etcd-demo-2/member/wal && \
+                 systemctl kill -s KILL etcd-demo-2",
         messages: &["/var/lib/etcd-members/etcd-demo-2/member/wal is not owned by etcd"],
     },
     // It causes a crash only at the next start. Until then this is the only sign.

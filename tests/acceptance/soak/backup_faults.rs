@@ -56,8 +56,8 @@ fn member_helper_and_disk_failures_fail_the_backup() -> Outcome {
         cloud.put(ping, Vec::new());
     }
     let lines = format!(
-        "secrets_version = 1\n directory = \"/var/lib/etcd-members/backups\"\n retention {{\n node = \
-         \"1\"\n keep_last = 1\n }}\n s3 {{\n bucket = \"acme\"\n endpoint = \"{url}\"\n \
+        "secrets_version = 1\n directory = \"/var/lib/etcd-members/backups\"\n retention {{\n \
+         node = \"1\"\n keep_last = 1\n }}\n s3 {{\n bucket = \"acme\"\n endpoint = \"{url}\"\n \
          access_key_id = \"a\"\n secret_access_key = \"b\"\n }}\n ping {{\n success_url = \
          \"{url}/ping/success\"\n failure_url = \"{url}/ping/failure\"\n }}"
     );

@@ -218,7 +218,8 @@ fn a_forced_new_cluster_and_a_rolled_back_disk_start_new_timelines() -> Outcome 
     assert_eq!(scene.point(2)?.revision, 2);
     for (number, host) in (2..).zip(&site.hosts()[1..]) {
         let lose = format!(
-            "systemctl stop etcd-demo-{number}; rm -r /var/lib/etcd-members/etcd-demo-{number}/member"
+            "systemctl stop etcd-demo-{number}; \
+             rm -r /var/lib/etcd-members/etcd-demo-{number}/member"
         );
         host.root_text(&["sh", "-ec", &lose])?;
     }
@@ -242,8 +243,8 @@ fn a_forced_new_cluster_and_a_rolled_back_disk_start_new_timelines() -> Outcome 
         }
         for (number, host) in (1..).zip(site.hosts()) {
             let script = format!(
-                "cd /var/lib/etcd-members/etcd-demo-{number}; {commands}; systemctl start --no-block \
-                 etcd-demo-{number}"
+                "cd /var/lib/etcd-members/etcd-demo-{number}; {commands}; \
+                 systemctl start --no-block etcd-demo-{number}"
             );
             host.root_text(&["sh", "-ec", &script])?;
         }

@@ -101,9 +101,8 @@ async fn schedules(site: &Site<'_>, out: &mut Transcript) {
         });
     }
     for (situation, data_path) in [("with data: enabled", data(1)), ("without data", data(2))] {
-        let reply = call!(
-            site, 1 => read_rules(ReadRulesRequest { data_path, saved_path: "/var/lib/etcd-members/none" })
-        );
+        let saved_path = "/var/lib/etcd-members/none";
+        let reply = call!(site, 1 => read_rules(ReadRulesRequest { data_path, saved_path }));
         out.show(situation, &reply, |found| {
             found.rules.iter().map(|text| Some(Rules::parse(text)?.is_enabled)).collect::<Vec<_>>()
         });

@@ -66,8 +66,8 @@ pub(crate) fn is_released(program: &Program) -> bool {
     RELEASED.contains(&program.name.as_str())
 }
 
-/// Packs the archives of all versions of etcd and of the current step and step-ca, and returns their
-/// directory.
+/// Packs the archives of all versions of etcd and of the current step and step-ca, and returns
+/// their directory.
 pub fn ensure(home: &Home) -> Result<PathBuf, Error> {
     ensure_defaults(home)?;
     ensure_these(home, &Program::named("etcd")?)

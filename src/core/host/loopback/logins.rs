@@ -206,7 +206,10 @@ async fn a_failing_bastion_is_named() {
     let error = pool(&last).node(&untrusted).await.expect_err("the bastion is not trusted");
     let Error::Bastion { bastion, host, source } = &error else { panic!("{error:?}") };
     assert_eq!((bastion.as_str(), host.as_str()), ("localhost", "127.0.0.1"));
-    assert_matches!(&**source, Error::HostKey(key) if matches!(**key, HostKeyError::Unknown { .. }));
+    assert_matches!(
+        &**source,
+        Error::HostKey(key) if matches!(**key, HostKeyError::Unknown { .. })
+    );
 
     let mut nowhere = through(|_| {});
     nowhere.port = 1;

@@ -55,9 +55,11 @@ async fn reports_the_fingerprint_of_an_untrusted_certificate() {
         let error = trusting(&server, trust).nodes().await.expect_err("the CA is not trusted");
         let presented = fingerprint(&server, "pve01");
         assert_matches!(
-                error.kind(), ErrorKind::Certificate { presented: found, .. } if *found == presented,
+            error.kind(),
+            ErrorKind::Certificate { presented: found, .. } if *found == presented,
             "{}",
-            describe(&error));
+            describe(&error)
+        );
         assert!(error.hint().contains("/etc/pve/pve-root-ca.pem"));
     }
 }

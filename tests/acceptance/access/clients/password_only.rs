@@ -174,7 +174,8 @@ impl Scene {
         self.shell(
             3,
             &format!(
-                "systemctl stop etcd-demo-3; rm -r /var/lib/etcd-members/etcd-demo-3/member {TOKEN_KEYS}"
+                "systemctl stop etcd-demo-3; \
+                 rm -r /var/lib/etcd-members/etcd-demo-3/member {TOKEN_KEYS}"
             ),
         )?;
         self.converge(ON)?.expect_output("token.pem is missing");
