@@ -17,11 +17,10 @@ use crate::provider::{running, trusting};
 
 /// Changes that are expected for states older than 0.1.0: security fixes, each listed in the
 /// changelog. None restarts a member.
-const REPAIRS: [(&str, &str); 5] = [
+const REPAIRS: [(&str, &str); 4] = [
     // step-ca gets a name and a user of its own.
     ("etcd_step_ca", ": prepare the host of "),
     ("etcd_step_ca", ": create or update the CA's keys and configuration on "),
-    ("etcd_step_ca", ": write the systemd unit on "),
     ("etcd_step_ca", ": restart step-ca on "),
     ("etcd_step_ca", ": wait until step-ca on "),
 ];
@@ -63,6 +62,10 @@ async fn keeps_its_version(plugin: &Plugin, fixture: &Path) -> Outcome {
 /// The steps that install the timers and the revocation list. They restart nothing.
 const UPGRADE: [&str; 3] =
     ["prepare the host of", "write configuration and units on", "enable the unit and timers on"];
+/// The step that replaces the unit of an earlier step-ca.
+const CA_UNIT: &str = ": write the systemd unit on ";
+/// The step that replaces the job of an earlier backup schedule.
+const BACKUP_JOB: &str = ": write the backup job and its timer on ";
 /// The rolling restart after which members check for revoked certificates.
 const RESTART: &str = " one at a time (the leader last); the cluster keeps serving";
 
@@ -75,6 +78,7 @@ async fn check(plugin: &Plugin, fixture: &Path) -> Outcome {
     let mut planned = lifecycle.plan(&config).await?.state;
     hide_new_flag(&mut planned, &lifecycle);
     let is_old = fixture.to_string_lossy().ends_with("-v0.json");
+    let has_older_unit = !fixture.to_string_lossy().ends_with("-0.8.0.json");
     if planned != lifecycle.stored.state {
         let steps = planned.get("change_plan").as_list().unwrap_or_default();
         let is_repair = |step: &Value| {
@@ -82,6 +86,8 @@ async fn check(plugin: &Plugin, fixture: &Path) -> Outcome {
             let mut repairs = REPAIRS.iter().filter(|(of, _)| *of == name);
             let is_upgrade = UPGRADE.iter().chain([&RESTART]).any(|step| text.contains(step));
             (name == "etcd_cluster" && is_upgrade)
+                || (name == "etcd_step_ca" && has_older_unit && text.contains(CA_UNIT))
+                || (name == "etcd_backup_schedule" && text.contains(BACKUP_JOB))
                 || (is_old && repairs.any(|(_, repair)| text.contains(repair)))
         };
         assert!(steps.iter().all(is_repair), "{name} v{version}: {steps:?}");

@@ -20,8 +20,7 @@ fn check_lifecycle(site: &Site) -> Outcome {
     site.init()?;
     let created = site.apply()?;
     created.expect_ok();
-    let notice = "A new cluster without version gets etcd 3.5.";
-    assert_eq!(created.text.matches(notice).count(), 1, "{created}");
+    created.expect_output("install etcd 3.7.");
     assert_eq!(site.state(CLUSTER)?["status"], "ready");
     assert_eq!(site.state(CA)?["status"], "ready");
     let member =

@@ -246,6 +246,9 @@ impl Scene {
             |(host, key): (&Host, u8)| format!("\"{key}\" = {{ host = \"{}\" }}", host.address());
         let nodes: Vec<String> = self.hosts().iter().zip(1..).map(node).collect();
         let cluster = lines.map(|lines| {
+            // Only a join without TLS finds the version itself.
+            let needs_version = self.scheme == "https" && !lines.contains("\nversion = ");
+            let version = if needs_version { "version = \"3.5.37\"" } else { "" };
             format!(
                 r#"resource "etcd_cluster" "demo" {{
   name                = "demo"
@@ -255,6 +258,7 @@ impl Scene {
   peer_port           = 2480
   data_dir            = "/var/lib/etcd-members"
   deletion_protection = false
+  {version}
   {lines}
 }}
 "#,

@@ -21,6 +21,8 @@ const PATH: &str = "/etc/etcd/ssl/etcd-k8s-1-peer.crt";
 const ISSUER: &str = "/etc/etcd/issuers/main.json";
 /// The command that the timer runs.
 const RENEW: [&str; 8] = [HELPER, "renew", "--certificate", PATH, "--key", KEY, "--issuer", ISSUER];
+/// The provider chooses the serial number of every certificate that its own CA renews.
+const SERIAL: &str = "0123456789abcdef";
 const CA_UNAVAILABLE: &str = "failed at every URL of CA main";
 
 /// Forces a renewal, checks its exit code and that its output contains `expected`, and returns that
@@ -57,7 +59,7 @@ fn names(fact: &CertificateFact) -> (&str, &[String], &[String]) {
 
 /// Has the CA sign a certificate, and installs it.
 async fn issue(harness: &mut Harness) {
-    let request = request(harness).await;
+    let request = SignRequest { serial: SERIAL.to_owned(), ..request(harness).await };
     issue_as(harness, request).await;
 }
 
@@ -173,7 +175,7 @@ async fn renewals_keep_the_serial_number_and_outlast_two_lifetimes() {
     serve(&mut harness).await;
     let ca = fact(&mut harness).await;
     trust(&mut harness, &ca.root_fingerprint, &ca.root_pem).await;
-    let serial = "0123456789abcdef".to_owned();
+    let serial = SERIAL.to_owned();
     let request = SignRequest {
         serial: serial.clone(),
         lifetime_seconds: LIFETIME_S,
